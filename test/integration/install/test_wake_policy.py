@@ -104,12 +104,14 @@ def send(wire):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def installed(control_plane, admin, send):
+def installed(control_plane, send):
     """The policies for a namespace of pools; tests begin when the API server applies each of them."""
     kubeconfig = str(control_plane.kubeconfig)
     objects = wake_objects(Place(own=OWN), [POOLS])
-    admin.create("/api/v1/namespaces", {"metadata": {"name": OWN}})
-    admin.create(f"/apis/apps/v1/namespaces/{OWN}/deployments", deployment())
+    # Applied, not created: a worker that comes back to this module finds the namespaces of its first visit.
+    own = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OWN}}
+    manager = {**deployment(), "apiVersion": "apps/v1", "kind": "Deployment"}
+    kubectl("apply", "-n", OWN, "-f", "-", kubeconfig=kubeconfig, stdin=yaml.safe_dump_all([own, manager]))
     kubectl("apply", "-f", "-", kubeconfig=kubeconfig, stdin=yaml.safe_dump_all(objects))
     in_force = {
         PODS: lambda: creates(send, PERSON, changed(PLAIN, "spec/hostPID", True)),

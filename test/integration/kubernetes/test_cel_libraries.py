@@ -37,7 +37,7 @@ RULES = [
 ]
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 def ruled(define):
     properties = {
         f"f{number}": {"type": "string", "maxLength": 30, "x-kubernetes-validations": [{"rule": rule}]}
