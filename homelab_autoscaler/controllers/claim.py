@@ -31,6 +31,7 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.attempts import digest, seed_attempt
 from homelab_autoscaler.claim.deadlines import boot_window, expired, in_boot_window, overdue
+from homelab_autoscaler.claim.debt import settles
 from homelab_autoscaler.claim.ends import end_reason
 from homelab_autoscaler.claim.job_identity import asked_by
 from homelab_autoscaler.claim.owner_request import asked_in_return
@@ -43,6 +44,7 @@ from homelab_autoscaler.lifecycle import owed, words
 from homelab_autoscaler.lifecycle.pool import held_until, last_gone, pool_claims, silent_since, stragglers, suspicion
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.refusals import Place
+from homelab_autoscaler.lifecycle.scope import ended_at
 from homelab_autoscaler.lifecycle.scopes import INDEX_GROUP, INDEX_NODE_NAME
 from homelab_autoscaler.phase import going, may_release
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
@@ -441,7 +443,10 @@ class ClaimReconciler:
                 return waits
         record = SlotDebt.read(scope.slot)
         if record is not None and record.claim == claim.uid and record.stands:
-            write_metadata(self._client, scope.slot, {"annotations": owed.remitted(scope.slot)})
+            # The end of its shutdown may not be on the slot yet: whoever writes first, the slot says the same.
+            paid = max(filter(None, (ended_at(job) for job in scope.jobs if settles(job, claim))), default=None)
+            marks = owed.payment(scope.slot, paid) if paid else owed.remitted(scope.slot)
+            write_metadata(self._client, scope.slot, {"annotations": marks})
         kept = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
         metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": kept or None}
         try:

@@ -3,6 +3,8 @@
 What the slot remembers is enough to switch it off. On virtual time, with true numbers.
 """
 
+from types import SimpleNamespace
+
 import pytest
 from virtual.cluster import at_once
 from virtual.rest import at_rest, commands_of_jobs
@@ -10,7 +12,8 @@ from virtual.rest import at_rest, commands_of_jobs
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.claim.slot_debt import SlotDebt
+from homelab_autoscaler.runtime import MergePatch, Result
 
 pytestmark = pytest.mark.faults
 
@@ -230,3 +233,23 @@ def test_a_succeeded_shutdown_job_that_is_swept_at_once_has_paid_all_the_same(cl
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
     cluster.until("free", lambda: at_rest(cluster))
     assert cluster.commands() == ["on", "off"]
+
+
+def test_a_claim_that_goes_before_its_shutdown_was_recorded_leaves_the_slot_paid_for_it(cluster):
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", seconds=30.0)
+    cluster.unclaim(claim)
+    cluster.until("released", lambda: any("shutdown" in job.name and not job.suspended for job in cluster.jobs()))
+    cluster.kill()
+    cluster.run(200)
+    successor = cluster.start()
+    # Of a new manager's threads that of the claims is the first.
+    for name in successor.reconcilers:
+        if "claim" not in name:
+            successor.reconcilers[name] = SimpleNamespace(reconcile=lambda _: Result())
+    cluster.until("gone", lambda: cluster.fresh(claim) is None)
+    paid = SlotDebt.read(cluster.slot())
+    assert paid is not None
+    assert (paid.claim, paid.stands) == (claim.uid, False)
