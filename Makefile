@@ -10,6 +10,9 @@ OURS := --no-emit-package homelab-autoscaler --no-emit-package kube-sandbox
 # Many tests wait for real processes: more workers than two cores have keep the cores busy.
 WORKERS ?= 4
 
+# Tests start hundreds of processes: where bytecode may not be kept, each of them would compile the operator anew.
+unexport PYTHONDONTWRITEBYTECODE
+
 .DEFAULT_GOAL := help
 
 $(STAMP): requirements/dev.lock pyproject.toml sandbox/pyproject.toml simulation/pyproject.toml

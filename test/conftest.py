@@ -6,12 +6,21 @@ from itertools import islice
 import pytest
 from hypothesis import HealthCheck, settings
 
+from homelab_autoscaler.runtime.manager.process import rare_collections
+
 # No test asserts a duration: a busy machine makes an example slow, not wrong.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("unhurried")
 
 LONG = 600
 """A test that may take so many seconds is begun early."""
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _rare_collections():
+    """Thousands of collected tests are no garbage, and need not be searched for it again and again."""
+    with rare_collections():
+        yield
 
 
 @pytest.hookimpl(trylast=True)

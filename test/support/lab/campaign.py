@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 
 from virtual.telling import VirtualWorld
 
+from homelab_autoscaler.runtime.manager.process import rare_collections
 from lab.driven import DRIVEN
 from lab.interposer import Fault
 from lab.plans import Clean, Verdict, one_of_each_kind, perturb, plans, recorded
@@ -57,12 +58,13 @@ class Judged:
 
 def _open(virtual: bool) -> None:  # noqa: FBT001 - the pool passes arguments by position
     global _world  # noqa: PLW0603 - one control plane for each process of the pool
+    stack = contextlib.ExitStack()
+    Finalize(None, stack.close, exitpriority=1)
+    stack.enter_context(rare_collections())
     if virtual:
         _world = VirtualWorld()
         return
-    stack = contextlib.ExitStack()
     _world = stack.enter_context(World(Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="faults-")))))
-    Finalize(None, stack.close, exitpriority=1)
 
 
 def _record(story: str) -> Clean:

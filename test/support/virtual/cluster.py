@@ -58,7 +58,7 @@ _OPERATOR = User("system:serviceaccount:homelab:manager", ("system:authenticated
 
 @cache
 def _definitions() -> list[JsonObject]:
-    return [body for file in sorted(CRDS.glob("*.yaml")) for body in yaml.safe_load_all(file.read_text("utf-8"))]
+    return [body for file in sorted(CRDS.glob("*.yaml")) for body in yaml.load_all(file.read_bytes(), yaml.CSafeLoader)]
 
 
 class VirtualClock:
