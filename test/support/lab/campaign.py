@@ -21,12 +21,13 @@ from multiprocessing.util import Finalize
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from virtual.branches import Branches
 from virtual.telling import VirtualWorld
 
 from homelab_autoscaler.runtime.manager.process import rare_collections
 from lab.driven import DRIVEN
 from lab.interposer import Fault
-from lab.plans import Clean, Verdict, one_of_each_kind, perturb, plans, recorded
+from lab.plans import Clean, Verdict, compared, one_of_each_kind, perturb, plans, recorded
 from lab.reclaimed import RECLAIMED
 from lab.scheduled import SCHEDULED
 from lab.stories import STORIES
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from lab.plans import Plan
     from lab.run import Teller
 
-CHUNK = 8
+CHUNK = 48
 EVERY = (*STORIES, *DRIVEN, *SCHEDULED, *RECLAIMED)
 _world: Teller | None = None
 
@@ -74,7 +75,11 @@ def _record(story: str) -> Clean:
 
 def _judge(story: str, clean: Clean, chosen: Sequence[Plan], at_once: int) -> list[Judged]:
     assert _world is not None
-    verdicts = perturb(_world, _named(story), clean, chosen, at_once)
+    if isinstance(_world, VirtualWorld):
+        runs = Branches(chosen).tell(_world, _named(story))
+        verdicts = [compared(_named(story), clean, plan, faulted) for plan, faulted in runs.items()]
+    else:
+        verdicts = perturb(_world, _named(story), clean, chosen, at_once)
     failing = [verdict.plan for verdict in verdicts if verdict.problems]
     second = {verdict.plan: verdict for verdict in perturb(_world, _named(story), clean, failing, 1)} if failing else {}
     return [Judged(story, verdict, second.get(verdict.plan)) for verdict in verdicts]
@@ -92,8 +97,10 @@ def run(arguments: argparse.Namespace) -> list[Judged]:
     at_once = 1 if arguments.virtual else arguments.at_once
     found: list[Judged] = []
     context = multiprocessing.get_context("spawn")
+    # What earlier stories left on a control plane makes each later one dearer: every chunk gets a new one.
+    lasts = None if arguments.virtual else 1
     with ProcessPoolExecutor(
-        arguments.processes, mp_context=context, initializer=_open, initargs=(arguments.virtual,)
+        arguments.processes, context, _open, (arguments.virtual,), max_tasks_per_child=lasts
     ) as pool:
         cleans = dict(zip(names, pool.map(_record, names), strict=True))
         tasks = []

@@ -164,6 +164,7 @@ class Interposer:
 
     Attributes:
         told: hears of every write that was carried out, before the manager does.
+        choose: asked at every place; a fault that it names strikes there.
     """
 
     def __init__(
@@ -187,6 +188,7 @@ class Interposer:
         self.struck_at: datetime | None = None
         self.active_at = time.monotonic()
         self.told: Callable[[Write], None] = lambda _: None
+        self.choose: Callable[[Place], Fault | None] | None = None
         self._on_kill = on_kill
         self._fault = fault
         self._at = at
@@ -213,6 +215,8 @@ class Interposer:
             place = self._place(method, target, body) if self.armed else None
             if not self.armed:
                 self._names.plain(target)  # What came before the story is numbered before it.
+            if place is not None and self.choose and (chosen := self.choose(place)):
+                self._fault, self._at = chosen, place
             strikes = place is not None and self._fault is not None and self._at in (self._number, place)
             if strikes and self._fault in KILLS:
                 self.dead = True

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from lab.interposer import Fault, Place
-    from lab.run import Teller
+    from lab.run import Run, Teller
     from lab.stories import Story
 
 _NUMBERS = re.compile(r"(?<=claim)\d+|(?<=shutdown-)\d+")
@@ -142,7 +142,11 @@ def perturb(world: Teller, story: Story, clean: Clean, chosen: Sequence[Plan], a
 
 def judge(world: Teller, story: Story, clean: Clean, plan: Plan) -> Verdict:
     """Run one plan and say what is wrong with its end; no problems means that it ended like the clean run."""
-    faulted = world.tell(story, plan.fault, plan.place)
+    return compared(story, clean, plan, world.tell(story, plan.fault, plan.place))
+
+
+def compared(story: Story, clean: Clean, plan: Plan, faulted: Run) -> Verdict:
+    """The verdict on a plan's run."""
     problems = [f"monitor {violation}" for violation in faulted.violations]
     if faulted.outcome is None:
         problems.append(faulted.failure)

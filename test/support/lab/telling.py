@@ -71,6 +71,8 @@ def tell(world: World, story: Story, fault: Fault | None = None, at: int | Place
         record.add(Command.of(entry))
     for changed_at, power in world.powers(machine):
         record.add(Power(changed_at, machine, power))
+    if world.power(machine) != "off":  # Its heartbeats would cost every later story of this world.
+        world.on_machine(machine, lambda left: left.cut_power())
     first = lives[0].interposer
     history = History(
         entries=record.entries(),

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
     from kube_sandbox.apiserver.request import User
 
+    Choice = Callable[[Place], Fault | None] | None
+
 MACHINE = "lab-m"
 QUIET = 330.0
 """Seconds without a write that count as the end of a clean story: longer than the idle resync."""
@@ -167,17 +169,17 @@ class VirtualWorld:
 
     side_by_side = False
 
-    def tell(self, story: Story, fault: Fault | None = None, at: int | Place = 0) -> Run:
-        """See Teller."""
+    def tell(self, story: Story, fault: Fault | None = None, at: int | Place = 0, choose: Choice = None) -> Run:
+        """See Teller, and `Interposer.choose`."""
         began = time.process_time()
         config = structlog.get_config()
         structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(50))
         try:
-            return self._tell(story, fault, at, began)
+            return self._tell(story, fault, at, choose, began)
         finally:
             structlog.configure(**config)
 
-    def _tell(self, story: Story, fault: Fault | None, at: int | Place, began: float) -> Run:
+    def _tell(self, story: Story, fault: Fault | None, at: int | Place, choose: Choice, began: float) -> Run:
         failure, ended_at = "", None
         with PerturbedCluster(fault, at, armed=story.before is None) as cluster:
             cluster.listen()
@@ -188,17 +190,19 @@ class VirtualWorld:
             )
             cluster.group(**story.group)
             cluster.start()
+            first = cluster.interposers[0]
+            first.choose = choose
             cluster.machine(MACHINE, slot=_slot(story), boot_seconds=10.0, **story.machine)
             if story.slot.get("startup") == "fails":
                 cluster.script("on", MACHINE, sends=0, code=1)
             if story.before is not None:
                 story.before(pool, MACHINE)
                 pool.rest()
-                cluster.interposers[0].armed = True
+                first.armed = True
             try:
                 story.tell(pool, MACHINE)
                 (story.ends or everything_is_over)(pool, MACHINE)
-                pool.rest(QUIET if fault is None else QUIET_AFTER_FAULT)
+                pool.rest(QUIET_AFTER_FAULT if first.struck.is_set() else QUIET)
                 ended_at = cluster.time.now()
             except AssertionError as error:
                 failure = str(error)
@@ -209,7 +213,6 @@ class VirtualWorld:
                 record.add(Command.of(entry))
             for changed_at, power in cluster.at(MACHINE).history:
                 record.add(Power(changed_at, MACHINE, power.value))
-        first = cluster.interposers[0]
         history = History(
             entries=record.entries(),
             settings=cluster.settings,
