@@ -34,7 +34,7 @@ test: $(STAMP) ## Run every test, in parallel
 	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 
 # Networks, and devices that others wrote, for the power drivers; `make test` has those that PyPI has.
-SERVERS := iproute2 iputils-ping mosquitto nftables openipmi openssh-server procps
+SERVERS := curl ipmitool iproute2 iputils-ping mosquitto mosquitto-clients nftables openipmi openssh-server openssl procps snmp
 AS_ROOT := $(if $(filter-out 0,$(shell id -u)),sudo)
 
 .PHONY: test-partners

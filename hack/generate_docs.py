@@ -19,6 +19,7 @@ from homelab_api.crd import DEFINITIONS, definitions
 from homelab_api.fivespot.v1alpha1 import MachinePhase, Mode, scheduled_machine
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import Call, ClaimPhase, GroupHealth, PowerState, ReclaimPhase, ReclaimSource, SlotPhase
+from homelab_autoscaler.monitoring.fleet import FleetCollector
 from homelab_autoscaler.phase import KUBERNETES_TAINTS, LAW, ClaimKind, MachineState, Operation, Row
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.runtime.metrics import Metrics
@@ -387,6 +388,7 @@ def metrics_page() -> str:
     """Every metric of the manager and of the provider."""
     metrics = Metrics()
     ProviderMetrics(metrics.registry)
+    metrics.registry.register(FleetCollector(list))
     lines = ["| Metric | Type | Meaning |", "|---|---|---|"]
     for family in sorted(metrics.registry.collect(), key=lambda family: family.name):
         if not family.name.startswith(("process_", "python_")):

@@ -197,6 +197,8 @@ class Plug(WebDevice, Relay):
     """The switch in Home Assistant, like `switch.rack_1`; elsewhere the number of the relay, by default the first."""
     power_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
     """Home Assistant's sensor of the watts, like `sensor.rack_1_power`."""
+    energy_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
+    """Its sensor of the meter's total, like `sensor.rack_1_energy`."""
     secret_name: DnsSubdomain | None = None
     """Secret with `password`, and `username` if that is not admin; for Home Assistant with `token`."""
 

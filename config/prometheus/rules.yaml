@@ -50,3 +50,9 @@ spec:
           annotations:
             summary: Admission calls fail
             description: Writes pass unchecked (failurePolicy Ignore); the controllers hold the same rules.
+        - alert: HomelabAutoscalerPowerMismatch
+          expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerMismatch"}) == 1
+          labels: {severity: warning}
+          annotations:
+            summary: The power device of {{ $labels.slot }} contradicts the cluster
+            description: It was asked twice. Look at the machine, and whether its slot names the right device.

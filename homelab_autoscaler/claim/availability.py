@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim import debt
 from homelab_autoscaler.claim.attempts import exhausted
@@ -30,6 +31,7 @@ class Cause(StrEnum):
     LEAVING = "leaving"
     HELD = "held"
     CLAIMED = "claimed"
+    REHEARSED = "rehearsed"
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
     EXHAUSTED = "exhausted"
@@ -81,6 +83,8 @@ def obstacles(facts: SlotFacts, now: datetime, settings: Settings) -> Iterator[O
     if facts.held:
         yield Obstacle(Cause.HELD, "its owner has the machine")
     yield from (Obstacle(Cause.CLAIMED, f"claim {claim.name} has it") for claim in facts.claims if claim.live)
+    if names.ANNOTATION_REHEARSAL in slot.metadata.annotations:
+        yield Obstacle(Cause.REHEARSED, "it is being rehearsed")
     if slot.spec.paused:
         yield Obstacle(Cause.PAUSED, "it is paused")
     if facts.rivals:

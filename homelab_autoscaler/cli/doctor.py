@@ -15,10 +15,12 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
 from homelab_autoscaler.cli.failure import CommandError, ExitCode, UsageError
-from homelab_autoscaler.cli.power_status import answer, have_asked
+from homelab_autoscaler.cli.power_status import answers
 from homelab_autoscaler.doctor import autoscaler, cluster, devices, pool
 from homelab_autoscaler.doctor.facts import Where, gather
 from homelab_autoscaler.doctor.finding import Verdict
+from homelab_autoscaler.lifecycle.lan import is_woken
+from homelab_autoscaler.lifecycle.probes import ABOUT_CARD
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -58,6 +60,9 @@ def doctor(
     ask_devices: Annotated[
         bool, typer.Option("--ask-devices", help="Have each power device asked now, by a Job in the cluster.")
     ] = False,
+    learn_mac: Annotated[
+        bool, typer.Option("--learn-mac", help="Find the network card of each running machine that a packet wakes.")
+    ] = False,
     own_namespace: Annotated[str, typer.Option(help="The manager's namespace.")] = names.DEFAULT_NAMESPACE,
     kubeconfig: Kubeconfig = None,
     context: Context = None,
@@ -73,6 +78,9 @@ def doctor(
             silent = _ask(client, clock, where) if ask_devices else frozenset()
             facts = gather(client, clock, Where(where, own_namespace, named))
             findings = examined(replace(facts, unanswered=silent))
+            if learn_mac:
+                woken = [slot for slot in facts.slots if is_woken(slot)]
+                findings += devices.cards(woken, answers(client, clock, woken, _ANSWERS, ABOUT_CARD))
     except CommandError as error:
         raise CommandError(str(error), ExitCode.USAGE) from error
     if as_json:
@@ -85,13 +93,8 @@ def doctor(
 
 def _ask(client: Client, clock: Clock, namespace: str) -> frozenset[str]:
     """Have all devices asked at once, and wait for the answers; gives the slots of which none came."""
-    asked = {slot.name: have_asked(client, slot) for slot in client.list(Node, namespace).items if slot.spec.power}
-    until = clock.monotonic() + _ANSWERS
-    while asked and clock.monotonic() < until:
-        clock.sleep(1.0)
-        present = {slot.name: slot for slot in client.list(Node, namespace).items}
-        asked = {name: mark for name, mark in asked.items() if name in present and not answer(present[name], mark)}
-    return frozenset(asked)
+    slots = [slot for slot in client.list(Node, namespace).items if slot.spec.power]
+    return frozenset(name for name, said in answers(client, clock, slots, _ANSWERS).items() if not said)
 
 
 def examined(facts: Facts) -> list[Finding]:

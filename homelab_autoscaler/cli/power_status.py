@@ -15,6 +15,8 @@ from homelab_autoscaler.lifecycle.probes import Probed
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from homelab_autoscaler.runtime import Client, Clock
 
 _PAUSE: Final = 0.5
@@ -39,35 +41,42 @@ def tell(slot: str | None, wait: float, where: tuple[str | None, str | None, str
             typer.echo(f"{found.name}: {_known(found)}")
 
 
-def have_asked(client: Client, slot: Node) -> str:
-    """Tell the manager to have the slot's device asked; gives the question's mark."""
-    request = secrets.token_hex(4)
+def answers(client: Client, clock: Clock, slots: Sequence[Node], wait: float, about: str = "") -> dict[str, str]:
+    """Have the devices of these slots, which are of one namespace, asked at once.
+
+    Args:
+        client: of a person.
+        clock: for the wait.
+        slots: whose devices.
+        wait: seconds for all answers.
+        about: "" for the machine's power, `probes.ABOUT_CARD` for its network card.
+
+    Returns:
+        The answer by the slot's name; "" where none came.
+    """
+    request = about + secrets.token_hex(4)
     patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: request}}})
-    client.patch(Node, slot.name, slot.namespace, patch)
-    return request
-
-
-def answer(slot: Node, request: str) -> str:
-    """The answer to a question; "" while there is none."""
-    probed = Probed.read(slot)
-    return probed.answer if probed.asked == request else ""
+    for slot in slots:
+        client.patch(Node, slot.name, slot.namespace, patch)
+    said = {slot.name: "" for slot in slots}
+    until = clock.monotonic() + wait
+    while not all(said.values()) and clock.monotonic() < until:
+        clock.sleep(_PAUSE)
+        probed = {slot.name: Probed.read(slot) for slot in client.list(Node, slots[0].namespace).items}
+        said |= {name: found.answer for name, found in probed.items() if found.asked == request}
+    return said
 
 
 def _ask(client: Client, clock: Clock, slot: Node, wait: float) -> str:
-    request = have_asked(client, slot)
-    until = clock.monotonic() + wait
-    while True:
-        present = client.get(Node, slot.name, slot.namespace)
-        said = answer(present, request)
-        if said:
-            return f"{slot.name}: {said}"
-        if clock.monotonic() >= until:
-            raise CommandError(
-                f"no answer within {wait:g} s: a slot is asked while nothing is switched and its owner does not have "
-                f"it, and slot {slot.name} is {present.status.phase or 'not known to a manager'}; what is known: "
-                f"{_known(present)}"
-            )
-        clock.sleep(_PAUSE)
+    said = answers(client, clock, [slot], wait)[slot.name]
+    if said:
+        return f"{slot.name}: {said}"
+    present = client.get(Node, slot.name, slot.namespace)
+    raise CommandError(
+        f"no answer within {wait:g} s: a slot is asked while nothing is switched and its owner does not have "
+        f"it, and slot {slot.name} is {present.status.phase or 'not known to a manager'}; what is known: "
+        f"{_known(present)}"
+    )
 
 
 def _known(slot: Node) -> str:

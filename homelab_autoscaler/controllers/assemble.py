@@ -28,6 +28,7 @@ from homelab_autoscaler.controllers.refused import (
     node_place,
     slot_place,
 )
+from homelab_autoscaler.controllers.rehearsal import RehearsalReconciler
 from homelab_autoscaler.controllers.scheduled_machine import ScheduledMachineReconciler
 from homelab_autoscaler.controllers.shared_ids import INDEX_PROVIDER_ID, SharedProviderIds, provider_id_of_node
 from homelab_autoscaler.controllers.slot import SlotReconciler
@@ -168,6 +169,7 @@ def assemble(manager: Manager, settings: Settings, options: AssemblyOptions) -> 
     _build_schedule_controller(manager, settings, options, engine)
     if not options.watching:
         _build_reclaim_controllers(manager, options, engine)
+        _build_rehearsal_controller(manager, settings, options, engine)
 
 
 def _register_caches(manager: Manager, namespace: str | None, schedules_in: str | None) -> None:
@@ -255,6 +257,7 @@ class _Engine:
             scheduled=self.scheduled,
         )
         unasked = Unasked()
+        self.on_lans = replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN))
         self.boot = Boot(
             client=client,
             claims=self.claim_recorder,
@@ -266,7 +269,7 @@ class _Engine:
             gate=gate,
             recorder=recorder,
             settings=settings,
-            options=replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN)),
+            options=self.on_lans,
             pool_nodes=self.pool_nodes,
             pods=pods,
             refusals=self.refusals,
@@ -414,7 +417,7 @@ def _build_slot_controller(manager: Manager, settings: Settings, options: Assemb
             says=engine.says,
             recorder=manager.recorder,
             settings=settings,
-            options=options.jobs,
+            options=engine.on_lans,
             pool_nodes=engine.pool_nodes,
         ),
         at_work=engine.at_work,
@@ -642,4 +645,16 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         .watches(ScheduledMachine, to.nodes_of_machine, namespace=options.schedules_in, quick=True)
         .watches(NodeReclaim, to.nodes_of_reclaim, namespace=namespace, quick=True)
         .complete(engine.guarded(agents, "agent", engine.place_of_node))
+    )
+
+
+def _build_rehearsal_controller(
+    manager: Manager, settings: Settings, options: AssemblyOptions, engine: _Engine
+) -> None:
+    reconciler = RehearsalReconciler(manager.client, manager.clock, settings, engine.scopes)
+    on_trial = objects(lambda slot: names.ANNOTATION_REHEARSAL in slot.metadata.annotations)
+    (
+        ControllerBuilder(manager, "rehearsal")
+        .for_(Node, predicate=on_trial, namespace=options.namespace)
+        .complete(engine.guarded(reconciler, "rehearsal", slot_place))
     )

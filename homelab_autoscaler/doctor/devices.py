@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import re
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.doctor.finding import Check, Finding, Verdict, fine, found
 from homelab_autoscaler.lifecycle.device_says import NEVER
+from homelab_autoscaler.lifecycle.lan import declared_card
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping, Sequence
 
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.doctor.facts import Facts
+
+_CARD: Final = re.compile(r"has the card ((?:[0-9a-f]{2}:){5}[0-9a-f]{2})")
 
 
 def devices(facts: Facts) -> Iterator[Finding]:
@@ -36,3 +41,17 @@ def devices(facts: Facts) -> Iterator[Finding]:
         yield Finding(Check.DEVICES, Verdict.NOT_LOOKED, text)
     elif not wrong:
         yield fine(Check.DEVICES, "every device that a slot names could be asked, or there is none")
+
+
+def cards(slots: Sequence[Node], answers: Mapping[str, str]) -> Iterator[Finding]:
+    """Is the card that each slot wakes the one that its machine answers with?"""
+    if not slots:
+        yield Finding(Check.CARDS, Verdict.NOT_LOOKED, "no slot has power.startup.wakeOnLan")
+    for slot in slots:
+        about, seen = f"node.infra/{slot.name}", _CARD.search(answers[slot.name])
+        if seen is None:
+            yield Finding(Check.CARDS, Verdict.NOT_LOOKED, answers[slot.name] or "no answer came", about)
+        elif seen[1] == declared_card(slot):
+            yield Finding(Check.CARDS, Verdict.OK, f"its machine has the card {seen[1]}", about)
+        else:
+            yield found(Check.CARDS, f'set power.startup.wakeOnLan.mac to "{seen[1]}": its machine has that', about)

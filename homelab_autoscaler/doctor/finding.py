@@ -19,6 +19,7 @@ class Check(StrEnum):
     JOB_PLACE = "JobPlace"
     BOOT_TIME = "BootTime"
     DEVICES = "Devices"
+    CARDS = "Cards"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

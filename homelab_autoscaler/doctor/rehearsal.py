@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.claim.job_identity import asked_by, job_type
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from datetime import datetime, timedelta
 
     from homelab_api.core import CoreNode, Job
@@ -54,8 +54,10 @@ def _ended(claim: NodeClaim, jobs: Sequence[Job], kind: str) -> datetime | None:
     )
 
 
-def advice(steps: Sequence[Step], allowed: timedelta) -> Iterator[str]:
-    """What to set, by how the machine came."""
+def advice(steps: Sequence[Step], allowed: timedelta, watts: Mapping[str, float]) -> Iterator[str]:
+    """What to set, by how the machine came and by what its meter showed, for each field of `spec.watts`."""
+    for field, drawn in sorted(watts.items()):
+        yield f"its meter showed {drawn:g} W: set spec.watts.{field} of its slot to {drawn:.0f}"
     if not steps:
         return
     took, limit = steps[-1].seconds, allowed.total_seconds()
@@ -65,4 +67,4 @@ def advice(steps: Sequence[Step], allowed: timedelta) -> Iterator[str]:
             f"{took * 2:.0f}s, and the autoscaler's flag --max-node-provision-time to no less"
         )
     else:
-        yield f"a boot has {limit:.0f} s: nothing has to be set"
+        yield f"a boot has {limit:.0f} s: that is enough"

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place
-from homelab_autoscaler.power.order import COMMAND
+from homelab_autoscaler.power.order import ASK_COMMAND, COMMAND
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -179,7 +179,8 @@ def _restricted() -> JsonObject:
 def _waking() -> JsonObject:
     """What makes a pod one that sends wake packets for the manager, and can do nothing else."""
     order = f"object.metadata.annotations['{names.ANNOTATION_POWER_ORDER}']"
-    command = f"[{', '.join(repr(part) for part in COMMAND)}]"
+    kinds = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_PROBE]
+    commands = [list(COMMAND), list(ASK_COMMAND)]
     variables = {
         "container": "object.spec.containers[0]",
         "order": (
@@ -191,19 +192,19 @@ def _waking() -> JsonObject:
     }
     rules = {
         "nobody changes it": "request.operation == 'CREATE'",
-        "it comes from a startup Job": (
+        "it comes from a startup Job, or from a probe": (
             f"request.userInfo.username in [{', '.join(repr(maker) for maker in _MAKERS)}]"
             " && has(object.metadata.ownerReferences)"
             " && object.metadata.ownerReferences.exists(o, o.kind == 'Job' && has(o.controller) && o.controller)"
             f" && has(object.metadata.labels) && '{names.LABEL_JOB_TYPE}' in object.metadata.labels"
-            f" && object.metadata.labels['{names.LABEL_JOB_TYPE}'] == '{names.JOB_TYPE_STARTUP}'"
+            f" && object.metadata.labels['{names.LABEL_JOB_TYPE}'] in {kinds}"
         ),
         "it has one container, without ports": (
             "object.spec.containers.size() == 1 && !has(object.spec.initContainers)"
             " && !has(object.spec.ephemeralContainers) && !has(variables.container.ports)"
         ),
-        f"it runs `{' '.join(COMMAND)}` and sends wake packets": (
-            f"has(variables.container.command) && variables.container.command == {command}"
+        f"it runs `{' '.join(COMMAND)}` and sends wake packets, or looks for their card": (
+            f"has(variables.container.command) && variables.container.command in {commands}"
             ' && !has(variables.container.args) && variables.order.contains(\'"driver": "wakeOnLan"\')'
         ),
         "it has no token": (

@@ -27,8 +27,14 @@ _ONLY: Final = "true"
 
 def is_woken(slot: Node) -> bool:
     """Whether the slot's machine is switched on by a packet."""
-    power = slot.spec.power
-    return power is not None and power.startup is not None and power.startup.wake_on_lan is not None
+    return declared_card(slot) is not None
+
+
+def declared_card(slot: Node) -> str | None:
+    """The MAC address that such a packet is for, in lower case with colons."""
+    startup = slot.spec.power.startup if slot.spec.power else None
+    wake = startup.wake_on_lan if startup else None
+    return None if wake is None else str(wake.get("mac")).lower().replace("-", ":")
 
 
 def lan_of_node(node: CoreNode) -> Iterable[str]:

@@ -12,15 +12,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_api.v2alpha1.power import BOTH, STARTERS, STOPPERS, Placement, PowerOn
-from homelab_autoscaler.lifecycle.lan import WAKE, lan_of
-from homelab_autoscaler.power.order import COMMAND, PowerOrder, Step, Way
+from homelab_autoscaler.lifecycle.lan import WAKE, is_woken, lan_of
+from homelab_autoscaler.power.order import ASK_COMMAND, COMMAND, PowerOrder, Step, Way
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeModel
     from homelab_api.v2alpha1 import Node, SlotPower
     from homelab_api.v2alpha1.pod import ContainerSpec
 
-_ASK: Final = ["homelab-autoscaler", "power", "probe"]
 _ASKING: Final = 120
 """Seconds that a question may take."""
 _TELLING: Final = ("redfish", "ipmi", "proxmox", "plug", "mqtt", "snmp")
@@ -104,18 +103,27 @@ def ask_command(slot: Node, image: str) -> PowerCommand | None:
         return None
     found = {step.driver: step for way in (Way.ON, Way.OFF) for step in steps(power, way)}
     step = next((found[driver] for driver in _TELLING if driver in found), None)
-    if step is None:
+    return step and _asking(step, power.shutdown or power.startup, image)
+
+
+def card_command(slot: Node, image: str) -> PowerCommand | None:
+    """What looks for the machine's network card, from where its wake packets leave; None if none wake it."""
+    power = slot.spec.power
+    if power is None or not is_woken(slot):
         return None
-    side = power.shutdown or power.startup
+    return _asking(_with_address(steps(power, Way.ON)[0], slot), power.startup, image)
+
+
+def _asking(step: Step, side: Placement | None, image: str) -> PowerCommand:
     pod = MinimalPodSpec(
         image=image,
-        command=_ASK,
+        command=list(ASK_COMMAND),
         timeout_seconds=_ASKING,
         node_selector=side.node_selector if side else {},
         tolerations=side.tolerations if side else [],
         resources=_RESOURCES,
     )
-    return PowerCommand(pod, PowerOrder(Way.ASK, (replace(step, then_wait=0),), _ASKING))
+    return PowerCommand(pod, PowerOrder(Way.ASK, (replace(step, then_wait=0),), _ASKING), lan=lan_of([step]))
 
 
 def steps(power: SlotPower, way: Way) -> tuple[Step, ...]:

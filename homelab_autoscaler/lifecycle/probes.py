@@ -27,7 +27,7 @@ from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.job_spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.power_command import ask_command
+from homelab_autoscaler.lifecycle.power_command import ask_command, card_command
 from homelab_autoscaler.power.order import Way
 from homelab_autoscaler.runtime import MergePatch
 
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.device_says import DeviceSays
     from homelab_autoscaler.lifecycle.job_spec import JobOptions
     from homelab_autoscaler.lifecycle.jobs import Jobs
+    from homelab_autoscaler.lifecycle.power_command import PowerCommand
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.runtime import Client, EventRecorder, Lister
     from homelab_autoscaler.settings import Settings
@@ -47,6 +48,8 @@ log = structlog.get_logger(__name__)
 
 INDEX_PROBED: Final = "probed"
 """Index of Jobs: `<namespace>/<slot>` of those that only ask."""
+ABOUT_CARD: Final = "mac-"
+"""How a person's question begins that is about the machine's network card, and not its power."""
 _NO_DEVICE: Final = "nothing under power of this slot can tell whether its machine is on"
 _MISMATCH: Final = 2
 """Contradictions in a row before they are said."""
@@ -154,7 +157,9 @@ class Probes:
             return due
         if scope.unfinished() or read_lock(slot) is not None:
             return None  # What ends the operation wakes the slot.
-        self._ask(scope, replace(record, asked=request, at=scope.now, answer=""))
+        asking = card_command if asked and request.startswith(ABOUT_CARD) else ask_command
+        command = asking(slot, self._options.driver_image())
+        self._ask(slot, command, replace(record, asked=request, at=scope.now, answer=""))
         return None
 
     def _due(self, scope: SlotScope, record: Probed) -> datetime | None:
@@ -171,9 +176,7 @@ class Probes:
             return None  # Asked already; or long ago, by a manager that was not there then.
         return turned + pause
 
-    def _ask(self, scope: SlotScope, record: Probed) -> None:
-        slot = scope.slot
-        command = ask_command(slot, self._options.driver_image())
+    def _ask(self, slot: Node, command: PowerCommand | None, record: Probed) -> None:
         if command is None:
             self._remember(slot, replace(record, answer=_NO_DEVICE))
             return

@@ -12,6 +12,8 @@ from enum import IntEnum, StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
+from homelab_autoscaler.power.meter import Reading
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
@@ -124,6 +126,7 @@ class Tools:
     Attributes:
         sent: whether a command may have reached a device.
         shown: what the last device that was asked showed of the machine.
+        meter: what its meter showed afterwards.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: Clock, sender: str = "") -> None:
@@ -132,6 +135,7 @@ class Tools:
         self.clock = clock
         self.sent = False
         self.shown = Says.UNKNOWN
+        self.meter = Reading()
 
     def secret(self, name: str, key: str) -> str:
         """A value of a Secret, without the line feed that editors put at its end.
@@ -228,6 +232,14 @@ class Driver(ABC):
     def watts(self) -> float | None:
         """What the machine draws; None if the device has no meter."""
         return None
+
+    def watt_hours(self) -> float | None:
+        """The total of its meter; None if it keeps none."""
+        return None
+
+    def answer(self, says: Says) -> str:
+        """What a Job that only asks tells people."""
+        return f"the machine is {says}, as its device says"
 
     def unseen(self) -> str:
         """Why `read` knows nothing, for people."""

@@ -24,6 +24,8 @@ CONTAINER: Final = "power"
 """Name of the container that switches the machine."""
 COMMAND: Final = ("homelab-autoscaler", "power", "run")
 """What it runs."""
+ASK_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
+"""What it runs in a Job that only asks."""
 SENT_NOTHING: Final = frozenset({10, 11, 12, 13, 15})
 """Exit codes (`driver.Exit`) that say that no command reached a device."""
 NOBODY_THERE: Final = 15

@@ -31,6 +31,7 @@ from homelab_autoscaler.power.driver import (
     UnprovenError,
 )
 from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.meter import Reading
 from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Way
 from homelab_autoscaler.power.relay import RelaySwitching
 from homelab_autoscaler.power.switching import Cutting, Switching
@@ -45,6 +46,8 @@ _LAST_WORDS: Final = 10.0
 """Seconds before the Job's own end at which this process has said how it went."""
 _STEP: Final = 60.0
 """Seconds that a step of a sequence leaves to each step after it: a relay watches its meter for half of them."""
+_METERING: Final = 45.0
+"""Seconds that have to be left for a look at the meter: one that hangs must not spoil a proven end."""
 _LONGEST: Final = 400
 _WORDS: Final = {
     Exit.DONE: "done",
@@ -126,7 +129,10 @@ def _step(way: Way, step: Step, tools: Tools, until: float) -> str:
             below=getattr(settings, "idle_below_watts", None),
             running=getattr(settings, "cut_running", False),
         )
-        tools.shown, text = _switch(way, switching, cutting)
+        tools.shown, text = _switch(way, driver, switching, cutting)
+        if tools.clock.monotonic() + _METERING < until:
+            with suppress(Exception):  # the machine is switched, whatever is wrong with a meter
+                tools.meter = Reading(driver.watts() if way is Way.ASK else None, driver.watt_hours())
     except (SettingError, CredentialsError, ConnectError, RefusedError, UnprovenError, NobodyError) as error:
         raise type(error)(f"{step.driver}: {error}") from error
     finally:
@@ -136,11 +142,11 @@ def _step(way: Way, step: Step, tools: Tools, until: float) -> str:
     return f"{step.driver}: {text}"
 
 
-def _switch(way: Way, switching: Switching, cutting: Cutting) -> tuple[Says, str]:
+def _switch(way: Way, driver: Driver, switching: Switching, cutting: Cutting) -> tuple[Says, str]:
     """What the device showed in the end, and the words for it."""
     if way is Way.ASK:
         says = switching.look(cutting)
-        return says, f"the machine is {says}, as its device says"
+        return says, driver.answer(says)
     text = switching.on(cutting) if way is Way.ON else switching.off(cutting)
     return Says(way.value) if switching.proven else Says.UNKNOWN, text
 
@@ -148,7 +154,8 @@ def _switch(way: Way, switching: Switching, cutting: Cutting) -> tuple[Says, str
 def last_words(code: Exit, text: str, tools: Tools) -> str:
     """One printable line, bounded. It begins with what is known: of an end that was shown, whether it is on or off."""
     shown = tools.shown.value if code is Exit.DONE and tools.shown in {Says.ON, Says.OFF} else _WORDS[code]
-    return "".join(letter if letter.isprintable() else " " for letter in f"{shown}: {text}")[:_LONGEST]
+    line, tail = "".join(letter if letter.isprintable() else " " for letter in f"{shown}: {text}"), tools.meter.tail()
+    return line[: _LONGEST - len(tail)] + tail
 
 
 def main(environment: Mapping[str, str], *, asks: bool = False) -> int:

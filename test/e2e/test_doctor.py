@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import json
+import shlex
 
 import pytest
+from pages import commands
+
+from homelab_simulation.demo import pool
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -14,7 +19,8 @@ def test_the_doctor_says_what_is_missing_and_ends_accordingly(stand):
     assert told.returncode == 1
     verdicts = {entry["check"]: entry["verdict"] for entry in json.loads(told.stdout)}
     assert verdicts.pop("Admission") == "found"
-    assert verdicts.pop("Certificates") == verdicts.pop("Devices") == "not looked"
+    assert verdicts.pop("Certificates") == "not looked"
+    assert verdicts.pop("Devices") == ("ok" if stand.commands("rack-2") else "not looked")
     assert set(verdicts.values()) == {"ok"}
     assert "admission is not installed" in " ".join(stand.cli("doctor", check=False).stdout.split())
 
@@ -41,3 +47,22 @@ def test_a_machine_comes_and_goes_on_trial_once_somebody_stands_beside_it(stand,
     ]
     assert stand.commands("rack-3") == [*before, "on", "off"]
     wait_until(lambda: stand.phase("rack-3") == "off")
+
+
+def test_the_commands_of_the_pages_on_power_work_and_leave_the_password_nowhere(stand):
+    password = "n0body-repeats-this"
+    stand.apply({**pool.credentials(), "stringData": {"username": "demo", "password": password}})
+    said = []
+    for page in ("try-it", "ends", "after-a-power-cut"):
+        for line in commands(f"power/{page}.md", "homelab-autoscaler"):
+            done = stand.cli(*shlex.split(line)[1:], check=False)
+            assert (done.returncode, done.stderr) == (int(" doctor" in line), ""), line  # No admission is installed.
+            said.append(done.stdout)
+    assert stand.commands("rack-2") == ["on", "off"]
+    objects = stand.kubectl("get", "slots,groups,nodeclaims,jobs,pods,events", "-A", "-o", "json").stdout
+    logs = [path.read_text() for path in stand.directory.rglob("*.log")]
+    everything = "\n".join([*said, objects, *logs])
+    assert "redfish: " in objects, "termination messages are among what is searched"
+    assert any("device asked" in log for log in logs), "and so is the manager's log"
+    for form in (password, *(base64.b64encode(text.encode()).decode() for text in (password, f"demo:{password}"))):
+        assert form not in everything

@@ -15,7 +15,7 @@ import os
 import zlib
 
 import pytest
-from lab.driven import DRIVEN
+from lab.driven import DRIVEN, SLEEPING
 from lab.interposer import KILLS, Fault
 from lab.plans import one_of_each_kind, perturb, plans, recorded
 from lab.reclaimed import RECLAIMED
@@ -95,6 +95,11 @@ def test_an_operator_that_dies_while_a_driver_switches_its_machine_ends_where_a_
     world = VirtualWorld()
     clean = recorded(world, story, times=1)
     assert failures(world, story, clean, possible(clean, story, [fault]), at_once=1) == []
+
+
+@pytest.mark.parametrize("story", SLEEPING, ids=str)
+def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean_run_ends(story):
+    assert failures_of_three(story, lambda clean: two_kills_and_another(plans(clean, Fault, reports=False))) == []
 
 
 @pytest.mark.any_control_plane

@@ -4,6 +4,7 @@ Where no end is dictated the product's own Redfish driver runs against the simul
 """
 
 import json
+from dataclasses import replace
 
 import pytest
 from virtual.drivers import by_redfish
@@ -13,7 +14,8 @@ from virtual.strikes import Strike
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeReclaim, SlotCondition
-from homelab_autoscaler.lifecycle.probes import Probed
+from homelab_autoscaler.doctor.devices import cards
+from homelab_autoscaler.lifecycle.probes import ABOUT_CARD, Probed
 from homelab_autoscaler.power.order import SENT_NOTHING
 from homelab_autoscaler.runtime import MergePatch
 
@@ -306,3 +308,22 @@ def test_an_owner_who_takes_the_machine_before_it_would_be_cut_keeps_it(cluster)
     cluster.run(300)
     assert commands_of_jobs(cluster) == ["on", "off"], "no ForceOff"
     assert cluster.power() == "stopping"
+
+
+@pytest.mark.parametrize(("declared", "verdict"), [("52-54-00-12-34-AB", "ok"), ("02:00:00:00:00:00", "found")])
+def test_a_card_is_looked_for_from_the_network_of_a_node(cluster, declared, verdict):
+    cluster.assembly = replace(cluster.assembly, policy=replace(cluster.assembly.policy, wake_packets=True))
+    cluster.restart()
+    power = {"startup": {"wakeOnLan": {"mac": declared}}, "shutdown": by_redfish("m")["power"]}
+    cluster.machine(slot={**by_redfish("m"), "power": power})
+    cluster.script("on", "m")
+    cluster.ready()
+    says(cluster, "ask", 0, "done: wakeOnLan: 10.0.0.31 has the card 52:54:00:12:34:ab")
+    asked = {"annotations": {names.ANNOTATION_PROBE: f"{ABOUT_CARD}1"}}
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": asked}))
+    cluster.until("answered", lambda: Probed.read(cluster.slot()).answer, within=30)
+    made = next(write.after for write in cluster.writes() if write.resource == "pods" and "probe" in write.name)
+    assert made["spec"]["hostNetwork"]
+    assert "lastAddress" in made["metadata"]["annotations"][names.ANNOTATION_POWER_ORDER]
+    (finding,) = cards([cluster.slot()], {"m": Probed.read(cluster.slot()).answer})
+    assert (finding.verdict, "52:54:00:12:34:ab" in finding.text) == (verdict, True)

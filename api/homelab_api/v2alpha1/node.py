@@ -40,6 +40,8 @@ class Watts(KubeModel):
     """Watts while nothing runs."""
     max: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
     """Watts under full load."""
+    standby: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
+    """Watts while it is off."""
 
 
 def _one_way(side: str, word: str) -> Rule:

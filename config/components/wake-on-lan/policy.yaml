@@ -153,17 +153,18 @@ spec:
   - expression: request.userInfo.username in ['system:serviceaccount:kube-system:job-controller', 'system:kube-controller-manager']
       && has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == 'Job' && has(o.controller)
       && o.controller) && has(object.metadata.labels) && 'type' in object.metadata.labels && object.metadata.labels['type']
-      == 'startup'
-    message: 'only what wakes machines may be in the network of a node: it comes from a startup Job'
+      in ['startup', 'probe']
+    message: 'only what wakes machines may be in the network of a node: it comes from a startup Job, or from a probe'
     reason: Forbidden
   - expression: object.spec.containers.size() == 1 && !has(object.spec.initContainers) && !has(object.spec.ephemeralContainers)
       && !has(variables.container.ports)
     message: 'only what wakes machines may be in the network of a node: it has one container, without ports'
     reason: Forbidden
-  - expression: 'has(variables.container.command) && variables.container.command == [''homelab-autoscaler'', ''power'',
-      ''run''] && !has(variables.container.args) && variables.order.contains(''"driver": "wakeOnLan"'')'
+  - expression: 'has(variables.container.command) && variables.container.command in [[''homelab-autoscaler'', ''power'',
+      ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] && !has(variables.container.args) && variables.order.contains(''"driver":
+      "wakeOnLan"'')'
     message: 'only what wakes machines may be in the network of a node: it runs `homelab-autoscaler power run` and
-      sends wake packets'
+      sends wake packets, or looks for their card'
     reason: Forbidden
   - expression: has(object.spec.automountServiceAccountToken) && !object.spec.automountServiceAccountToken
     message: 'only what wakes machines may be in the network of a node: it has no token'

@@ -696,6 +696,11 @@ spec:
                             type: string
                             maxLength: 255
                             minLength: 1
+                          energyEntity:
+                            description: Its sensor of the meter's total, like `sensor.rack_1_energy`.
+                            type: string
+                            maxLength: 255
+                            minLength: 1
                           secretName:
                             description: Secret with `password`, and `username` if that is not admin; for Home Assistant
                               with `token`.
@@ -1403,6 +1408,10 @@ spec:
                             type: string
                             maxLength: 255
                             minLength: 1
+                          energyEntity:
+                            type: string
+                            maxLength: 255
+                            minLength: 1
                           secretName:
                             type: string
                             maxLength: 253
@@ -1888,6 +1897,10 @@ spec:
                                   maxLength: 255
                                   minLength: 1
                                 powerEntity:
+                                  type: string
+                                  maxLength: 255
+                                  minLength: 1
+                                energyEntity:
                                   type: string
                                   maxLength: 255
                                   minLength: 1
@@ -3512,6 +3525,12 @@ spec:
                     maximum: 100000
                   max:
                     description: Watts under full load.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                    maximum: 100000
+                  standby:
+                    description: Watts while it is off.
                     type: integer
                     format: int64
                     minimum: 0

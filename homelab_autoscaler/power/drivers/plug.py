@@ -61,6 +61,10 @@ class _Relay(ABC):
     def state(self) -> tuple[Says, float | None]:
         """The relay, and the watts behind it (None without a meter)."""
 
+    @abstractmethod
+    def total(self) -> float | None:
+        """Watt hours that its meter has counted (None without one)."""
+
     def close(self) -> None:
         """End the connection."""
         self.web.close()
@@ -99,6 +103,14 @@ class _Shelly(_Relay):
         watts = _number(meters[self._id].get("power")) if self._id < len(meters) else None
         return _says(relays[self._id].get("ison")), watts
 
+    def total(self) -> float | None:
+        if not self._old():
+            found = _fields(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
+            return _number((found.get("aenergy") or {}).get("total"))
+        meters = _fields(self.web.get("/status").body, "Shelly").get("meters") or []
+        watt_minutes = _number(meters[self._id].get("total")) if self._id < len(meters) else None
+        return watt_minutes and watt_minutes / 60
+
 
 class _Tasmota(_Relay):
     """Its web server takes commands with user and password as parameters; newer ones take the header as well."""
@@ -128,10 +140,19 @@ class _Tasmota(_Relay):
         relay = relays.get(f"POWER{self._id}", relays.get("POWER") if self._id == 1 else None)
         if relay is None:
             raise SettingError(f"the plug has no relay {self._id}: set entity")
-        watts = ((found.get("StatusSNS") or {}).get("ENERGY") or {}).get("Power")
-        if isinstance(watts, list):
-            watts = watts[self._id - 1] if self._id <= len(watts) else None
-        return _says(relay), _number(watts)
+        return _says(relay), self._metered(found, "Power")
+
+    def total(self) -> float | None:
+        kilowatt_hours = self._metered(self._say("Status 0", command=False), "Total")
+        return kilowatt_hours and kilowatt_hours * 1000
+
+    def _metered(self, status: dict[str, Any], field: str) -> float | None:
+        meter = (status.get("StatusSNS") or {}).get("ENERGY") or {}
+        value = meter.get(field)
+        if isinstance(value, list):
+            return _number(value[self._id - 1]) if self._id <= len(value) else None
+        # One number of a meter with several channels is their sum, and not this machine's.
+        return None if isinstance(meter.get("Power"), list) else _number(value)
 
 
 class _HomeAssistant(_Relay):
@@ -171,6 +192,13 @@ class _HomeAssistant(_Relay):
         found = _number(watts)
         return says, found * 1000 if found is not None and unit == "kW" else found
 
+    def total(self) -> float | None:
+        if self._settings.energy_entity is None:
+            return None
+        state, unit = self._state(self._settings.energy_entity)
+        found, factor = _number(state), {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}.get(unit)
+        return None if found is None or factor is None else found * factor
+
 
 _KINDS: Final[Mapping[PlugKind, type[_Relay]]] = {
     PlugKind.SHELLY: _Shelly,
@@ -204,6 +232,10 @@ class PlugDriver(Driver):
     def watts(self) -> float | None:
         """What the meter shows."""
         return self._plug.state()[1]
+
+    def watt_hours(self) -> float | None:
+        """What the meter has counted."""
+        return self._plug.total()
 
     def close(self) -> None:
         """End the connection."""

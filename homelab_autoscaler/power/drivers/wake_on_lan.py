@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api.drivers import WakeOnLan
 from homelab_autoscaler.power.driver import ConnectError, Driver, Says, SettingError, Tools
 from homelab_autoscaler.power.links import links, outward
+from homelab_autoscaler.power.neighbour import card_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -65,6 +66,17 @@ class WakeOnLanDriver(Driver):
     def read(self) -> Says:
         """Nobody can be asked."""
         return Says.UNKNOWN
+
+    def answer(self, says: Says) -> str:
+        """Of power nothing is known here; but the card of a machine that runs can be found."""
+        del says
+        address = self._settings.last_address
+        if not address:
+            return "its address is not known: ask again when the machine serves"
+        card = card_of(address, self.tools.clock)
+        return (
+            f"{address} has the card {card}" if card else f"nobody beside this node has {address}: is the machine on?"
+        )
 
     def switch_on(self) -> None:
         """Send the packets, a second apart; none after the Job was asked to end."""

@@ -292,7 +292,7 @@ class Client:
             version = metadata.get("resourceVersion", "") if metadata and marked else ""
             self._tell(Write(kind, namespace or "", name, uid or seen, version, deleted=True))
 
-    def evict(self, pod: Pod, *, grace_period: int | None = None) -> None:
+    def evict(self, pod: Pod, *, grace_period: int | None = None, dry_run: bool = False) -> None:
         """Ask to evict this very pod (by uid) through the Eviction API, which honours disruption budgets.
 
         Raises:
@@ -300,6 +300,8 @@ class Client:
             NotFoundError: it is gone. ConflictError: another pod has its name.
         """
         options: JsonObject = {"preconditions": {"uid": pod.uid}}
+        if dry_run:
+            options["dryRun"] = ["All"]
         if grace_period is not None:
             options["gracePeriodSeconds"] = grace_period
         body: JsonObject = {

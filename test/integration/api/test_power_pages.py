@@ -1,22 +1,21 @@
 """What docs/power shows is accepted as it stands."""
 
 import re
-from pathlib import Path
 
 import pytest
 import yaml
+from pages import DOCS, blocks
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.power_command import steps
 from homelab_autoscaler.power.drivers import DRIVERS, driver_class
 from homelab_autoscaler.power.order import Way
 
-PAGES = sorted((Path(__file__).parents[3] / "docs" / "power").glob("*.md"))
-EXAMPLE = re.compile(r"^```yaml\n(.*?)^```", re.MULTILINE | re.DOTALL)
+PAGES = sorted((DOCS / "power").glob("*.md"))
 BLOCKS = [
     pytest.param(list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
     for page in PAGES
-    for number, text in enumerate(EXAMPLE.findall(page.read_text(encoding="utf-8")))
+    for number, text in enumerate(blocks(page, "yaml"))
 ]
 
 

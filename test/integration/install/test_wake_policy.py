@@ -18,7 +18,7 @@ from homelab_api import names
 from homelab_autoscaler.install.roles import MANAGER, Place
 from homelab_autoscaler.install.wake import CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS, wake_objects
 from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job
-from homelab_autoscaler.lifecycle.power_command import command
+from homelab_autoscaler.lifecycle.power_command import card_command, command
 from homelab_autoscaler.power.order import Way
 from homelab_autoscaler.runtime.testing import eventually
 
@@ -56,8 +56,9 @@ def job(name="wake", way=Way.ON):
     wake = {"mac": "52:54:00:12:34:56", "secureOnSecretName": "rack-1"}
     power = {"startup": {"wakeOnLan": wake}, "shutdown": {"ssh": {"host": "10.0.0.31", "secretName": "root"}}}
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    kind = "startup" if way is Way.ON else "shutdown"
-    body = build_job(name, kind, slot, Builders.claim(), command(slot, way, IMAGE), JobOptions())
+    kind = {Way.ON: "startup", Way.OFF: "shutdown", Way.ASK: "probe"}[way]
+    runs = card_command(slot, IMAGE) if way is Way.ASK else command(slot, way, IMAGE)
+    body = build_job(name, kind, slot, Builders.claim(), runs, JobOptions())
     body["metadata"]["namespace"] = POOLS
     del body["metadata"]["ownerReferences"]
     return body
@@ -140,6 +141,8 @@ def test_what_the_manager_makes_passes(send):
     assert send(MANAGER_USER, "POST", f"{JOBS_PATH}?dryRun=All", job())[0] == 201
     assert creates(send, CONTROLLER, pod()) == (201, "")
     assert creates(send, CONTROLLER, pod(way=Way.OFF)) == (201, "")
+    assert creates(send, CONTROLLER, pod(way=Way.ASK)) == (201, "")
+    assert by(WAKE_PODS, creates(send, PERSON, pod(way=Way.ASK)))
     assert creates(send, PERSON, PLAIN) == (201, "")
 
 

@@ -99,9 +99,9 @@ def card(place):
         process.kill()
 
 
-def wake(namespace, mac=SLEEPING, secrets="", **settings):
+def wake(namespace, mac=SLEEPING, secrets="", way=Way.ON, **settings):
     """Run what a startup Job runs; its exit code and last words."""
-    order = PowerOrder(Way.ON, (Step("wakeOnLan", {"mac": mac, **settings}),), 60)
+    order = PowerOrder(way, (Step("wakeOnLan", {"mac": mac, **settings}),), 60)
     told = {"HOMELAB_POWER_ORDER": order.text(), "HOMELAB_POWER_RELEASED": "a/1/b", "HOMELAB_POWER_SECRETS": secrets}
     command = ["ip", "netns", "exec", namespace, sys.executable, "-m", "homelab_autoscaler.cli", "power", "run"]
     done = subprocess.run(command, env={**os.environ, **told}, capture_output=True, text=True, timeout=60, check=False)
@@ -153,3 +153,12 @@ def test_from_a_pod_it_is_lost_and_nobody_hears_of_it(place, card):
 def test_a_job_in_the_network_of_pods_says_that_it_leads_nowhere(place):
     code, words = wake(place["pod"], lastAddress="10.77.0.31")
     assert (code, "no interface of this node leads to a network" in words) == (10, True), words
+
+
+def test_the_card_of_a_neighbour_is_found_and_nobody_is_woken_for_it(place, card):
+    shown = subprocess.check_output(["ip", "-j", "-n", place["switch"], "link", "show", "bridge"])
+    _, words = wake(place["node"], way=Way.ASK, lastAddress="10.77.0.1")
+    assert f"has the card {json.loads(shown)[0]['address']}" in words
+    assert "nobody beside this node" in wake(place["node"], way=Way.ASK, lastAddress="10.77.0.31")[1]
+    wake(place["node"], LAST, interface="lan")
+    assert card() == from_everybody(LAST)

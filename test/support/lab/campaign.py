@@ -25,7 +25,7 @@ from virtual.branches import Branches
 from virtual.telling import VirtualWorld
 
 from homelab_autoscaler.runtime.manager.process import rare_collections
-from lab.driven import DRIVEN
+from lab.driven import DRIVEN, SLEEPING
 from lab.interposer import Fault
 from lab.plans import Clean, Verdict, compared, one_of_each_kind, perturb, plans, recorded
 from lab.reclaimed import RECLAIMED
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from lab.run import Teller
 
 CHUNK = 48
-EVERY = (*STORIES, *DRIVEN, *SCHEDULED, *RECLAIMED)
+EVERY = (*STORIES, *DRIVEN, *SLEEPING, *SCHEDULED, *RECLAIMED)
 _world: Teller | None = None
 
 

@@ -35,6 +35,7 @@ class Story:
         ends: whether all that follows from it is over; by default everything is off and nothing is left.
         by_the_minute: it waits for minutes of the wall clock, or for pauses that no setting shortens, or acts between
             two instructions of the manager, and so is told on virtual time alone.
+        variant: tells apart stories in which the same happens to different machines.
     """
 
     tell: Callable[[Pool, str], None]
@@ -47,10 +48,11 @@ class Story:
     rounds: int = 1
     ends: Callable[[Pool, str], None] | None = None
     by_the_minute: bool = False
+    variant: str = ""
 
     @property
     def name(self) -> str:
-        return self.tell.__name__
+        return f"{self.tell.__name__}_{self.variant}" if self.variant else self.tell.__name__
 
     def __str__(self) -> str:
         return self.name
@@ -142,10 +144,10 @@ def suspend(pool: Pool, machine: str) -> None:
 
 def _slept_before(pool: Pool, machine: str) -> None:
     boot_and_return(pool, machine)
-    _asleep(pool, machine)
+    asleep(pool, machine)
 
 
-def _asleep(pool: Pool, machine: str) -> None:
+def asleep(pool: Pool, machine: str) -> None:
     pool.until("no live or committed claim", lambda: not [c for c in pool.claims() if c.live or c.committed])
     pool.until("no unfinished Job", lambda: all(job.finished for job in pool.jobs()))
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
@@ -227,7 +229,7 @@ STORIES = (
         group={"deleteNodeObjects": False},
         # A lock that a dead manager left is cleared once the sleep before has settled, as with the product's times.
         settings={"lock_timeout": 40.0},
-        ends=_asleep,
+        ends=asleep,
     ),
 )
 

@@ -117,7 +117,7 @@ class FirstShelly(HttpPartner):
         if path == "/relay/0":
             self.machine.command(on=query["turn"] == "on")
             return 200, {"ison": self.machine.on, "has_timer": False}
-        watts = {"power": self.machine.watts, "is_valid": True}
+        watts = {"power": self.machine.watts, "is_valid": True, "total": 120}
         return 200, {"relays": [{"ison": self.machine.on}], "meters": [watts]}
 
 
@@ -191,6 +191,7 @@ class HomeAssistant(HttpPartner):
 
     def settings(self):
         entities = {"entity": "switch.rack_1", "powerEntity": "sensor.rack_1_power"}
+        entities["energyEntity"] = "sensor.rack_1_energy"
         return {"kind": "homeassistant", "address": self.address, "secretName": "device", **entities}
 
     def challenge(self, request, method, path, query):
@@ -205,6 +206,8 @@ class HomeAssistant(HttpPartner):
             return 200, {"entity_id": "switch.rack_1", "state": "on" if self.machine.on else "off"}
         if path == "/api/states/sensor.rack_1_power":
             return 200, {"state": str(self.machine.watts), "attributes": {"unit_of_measurement": "W"}}
+        if path == "/api/states/sensor.rack_1_energy":
+            return 200, {"state": "1.25", "attributes": {"unit_of_measurement": "kWh"}}
         return 404, {"message": "Entity not found."}
 
 

@@ -182,8 +182,10 @@ class Cluster:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is not None and self.operator is not None:
-            self.operator.bugs.clear()  # The test has failed already, and says why.
+        bugs: list[str] = []
+        if self.operator is not None:
+            # Told last: a loop that is left open would fail the tests after this one.
+            bugs, self.operator.bugs = self.operator.bugs, []
         self.kill()
         for task in [*self._tasks, *self.scripts.tasks]:
             task.cancel()
@@ -191,6 +193,7 @@ class Cluster:
         self._run(self.plane.close())
         self._loop.run_until_complete(self._loop.shutdown_asyncgens())
         self._loop.close()
+        assert kind is not None or not bugs, bugs
 
     def _client(self, user: User, clock: Any) -> Client:
         wire = Wire(self.plane.server.handle, user, self.time, clock)

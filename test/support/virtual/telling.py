@@ -150,6 +150,10 @@ class VirtualPool(Pool):
 
         self._cluster.told = told
 
+    def by_hand(self, command: str) -> None:
+        """Somebody at the machine switches it."""
+        self._cluster.in_loop(lambda: self._cluster.at(MACHINE).command(command, "hand"))
+
     def _revive(self) -> None:
         if self._cluster.died():
             self._cluster.run(RESTART)
@@ -236,7 +240,7 @@ class VirtualWorld:
 
 def _slot(story: Story) -> dict[str, object]:
     if story.slot.get("driver"):
-        return by_redfish(MACHINE)
+        return by_redfish(MACHINE, **story.slot.get("power", {}))
     volumes = [{"name": "bmc", "mountPath": "/etc/bmc", "secretName": "bmc"}]
 
     def pod(command: str) -> dict[str, object]:
