@@ -191,3 +191,35 @@ subjects:
 - kind: ServiceAccount
   name: homelab-autoscaler
   namespace: homelab-autoscaler-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: homelab-autoscaler-node-events
+  namespace: default
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: homelab-autoscaler-node-events
+  namespace: default
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-node-events
+subjects:
+- kind: ServiceAccount
+  name: homelab-autoscaler
+  namespace: homelab-autoscaler-system

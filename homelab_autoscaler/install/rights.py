@@ -120,6 +120,8 @@ RIGHTS: Final = (
     Right(Scope.OWN, "", "pods", ("patch",), "the label by which the Service finds the leader"),
     # --- kubelets' leases ---------------------------------------------------------------------------------------
     Right(Scope.NODE_LEASES, _COORDINATION, "leases", ("get",), "whether the kubelet of a machine is silent"),
+    # --- events about nodes -------------------------------------------------------------------------------------
+    Right(Scope.NODE_EVENTS, "", "events", ("create", "patch"), "that an owner's request is refused, or not followed"),
     # --- the agents' namespace ----------------------------------------------------------------------------------
     Right(
         Scope.AGENTS,

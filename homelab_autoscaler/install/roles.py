@@ -55,11 +55,12 @@ def rules(rights: Iterable[Right]) -> list[JsonObject]:
 
 
 def manager_roles(place: Place) -> list[JsonObject]:
-    """Roles and bindings of the cluster, the manager's namespace and the kubelets' leases."""
+    """Roles and bindings of the cluster, the manager's namespace, the kubelets' leases and events about nodes."""
     return [
         *_granted("manager", _of(Scope.CLUSTER), None, place),
         *_granted("manager", _of(Scope.OWN), place.own, place),
         *_granted("node-leases", _of(Scope.NODE_LEASES), names.NODE_LEASE_NAMESPACE, place),
+        *_granted("node-events", _of(Scope.NODE_EVENTS), "default", place),
     ]
 
 

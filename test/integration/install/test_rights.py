@@ -23,6 +23,7 @@ NAMESPACES = {
     Scope.POOLS: POOLS_NAMESPACE,
     Scope.OWN: OWN,
     Scope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
+    Scope.NODE_EVENTS: "default",
     Scope.AGENTS: names.AGENT_NAMESPACE,
 }
 
@@ -135,6 +136,21 @@ def give_back_to_its_owner(installed, pool, machine, node):
     pool.until("the machine is given back", lambda: missing(installed.client, NodeReclaim, machine))
 
 
+def ask_in_vain(installed, pool):
+    """Twice, for a node that nobody stands for: only its events can say so."""
+
+    def told():
+        listed = installed.client.list(CoreEvent, "default").items
+        return sum(event.count or 0 for event in listed if event.reason == events.RECLAIM_UNHEARD)
+
+    installed.client.create_json(CoreNode, {"metadata": {"name": "stray"}, "spec": {"unschedulable": True}}, None)
+    for number in (1, 2):
+        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: str(number)}
+        installed.client.patch(CoreNode, "stray", None, MergePatch({"metadata": {"annotations": asked}}))
+        pool.until("its node says that nobody follows it", lambda number=number: told() == number)
+    installed.client.delete(CoreNode, "stray")
+
+
 def is_said_to_sleep(installed, pool, node):
     """As a machine that has just been woken: what its node said of its sleep is not true any more."""
     entry = {"type": "Suspended", "status": "True", "reason": "SwitchedOff"}
@@ -169,6 +185,7 @@ def test_a_manager_is_refused_nothing_under_its_roles_and_uses_every_right_in_th
         pool.until("it says that pods are refused", lambda: any("no pods" in text for text in refused(pool)))
         inspected.mend_faults()
         follow_a_clock(inspected, pool)
+        ask_in_vain(inspected, pool)
         pool.until("on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
 
         node = pool.node(f"node-{machine}")

@@ -95,7 +95,7 @@ def test_a_stale_role_is_found(monkeypatch, tmp_path):
 def shipped_rules():
     everything = [*objects("rbac", "pool"), *objects("components/all-namespaces")]
     roles = [body for body in everything if body["kind"] in {"Role", "ClusterRole"}]
-    assert len(roles) == 9
+    assert len(roles) == 10
     return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
 
 
@@ -147,7 +147,13 @@ def test_roles_bind_the_managers_service_account_of_whatever_namespace_it_has():
     built = [*manager_roles(Place("elsewhere", "lab")), *pool_roles(Place("elsewhere", "lab"))]
     bindings = [body for body in built if body["kind"].endswith("Binding")]
     assert {subject["namespace"] for body in bindings for subject in body["subjects"]} == {"elsewhere"}
-    assert {body["metadata"].get("namespace") for body in bindings} == {None, "elsewhere", "lab", "kube-node-lease"}
+    assert {body["metadata"].get("namespace") for body in bindings} == {
+        None,
+        "elsewhere",
+        "lab",
+        "kube-node-lease",
+        "default",
+    }
 
 
 def test_pools_of_every_namespace_take_a_cluster_role():
