@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import KubeObject
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.of_slot import claims_of_slots
 from homelab_autoscaler.lifecycle.scopes import INDEX_SCHEDULED_SLOT, slot_of_machine
 from homelab_autoscaler.runtime import NotFoundError
@@ -93,6 +93,10 @@ def handlers(
 
     hours = SlotHours(Readings())
 
+    def held(namespace: str, name: str) -> bool:
+        # Asked only when a slot is to name another node, which is rare enough for the API server.
+        return _present(client, NodeReclaim, namespace, name) is not None
+
     def judges(facts: _Facts) -> dict[str, AdmissionHandler]:
         return {
             PATH_CLAIMS: ClaimAdmission(
@@ -102,7 +106,7 @@ def handlers(
                 manager_user,
                 manager.clock.now,
             ),
-            PATH_SLOTS: SlotAdmission(facts.group_of, facts.slots_of_node, facts.claims_of, policy),
+            PATH_SLOTS: SlotAdmission(facts.group_of, facts.slots_of_node, facts.claims_of, policy, held),
             PATH_GROUPS: GroupAdmission(facts.slots_of_group),
             PATH_RECLAIMS: ReclaimAdmission(client, facts.slot, manager_user),
             PATH_MACHINES: ScheduledMachineAdmission(facts.slot, facts.machines_of, manager_user),

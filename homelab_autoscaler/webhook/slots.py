@@ -25,6 +25,7 @@ class SlotAdmission:
         slots_of_node: every slot that names a Kubernetes node.
         claims_of: every claim that names the slot of a namespace and name.
         policy: what pods of slots may name.
+        held: whether a NodeReclaim names the slot of a namespace and name.
     """
 
     def __init__(
@@ -33,11 +34,13 @@ class SlotAdmission:
         slots_of_node: Callable[[str], Iterable[Node]],
         claims_of: Callable[[str, str], Iterable[NodeClaim]],
         policy: PodPolicy,
+        held: Callable[[str, str], bool],
     ) -> None:
         self._group_of = group_of
         self._slots_of_node = slots_of_node
         self._claims_of = claims_of
         self._policy = policy
+        self._held = held
 
     def __call__(self, request: AdmissionRequest) -> Decision:
         """One review."""
@@ -70,6 +73,11 @@ class SlotAdmission:
                     f'Forbidden: cannot change while NodeClaim "{live.name}" is live: end the claim first',
                     "FieldValueForbidden",
                 )
+            elif self._held(slot.namespace, slot.name):  # The reclaim would clear the other node.
+                text = (
+                    f"Forbidden: cannot change while its owner has the machine: `homelab-autoscaler return {slot.name}`"
+                )
+                yield FieldCause(path, text, "FieldValueForbidden")
         other = next(
             (o for o in self._slots_of_node(name) if (o.namespace, o.name) != (slot.namespace, slot.name)), None
         )
@@ -105,6 +113,11 @@ class SlotAdmission:
             yield (
                 "spec.power.sleep: keepNode leaves the Node of a machine that sleeps, and Cluster Autoscaler before "
                 "1.36 counts it as unready: use restart where the machine can restart its kubelet when it wakes"
+            )
+        if slot.spec.reclaim_pod_spec is not None:
+            yield (
+                "spec.reclaimPodSpec leaves the machine running outside the cluster: it returns only if its startup "
+                "also rejoins a machine that is on, which switching the power on does not"
             )
         for path, text in self._policy.tokens_not_mounted(slot):
             yield f"{path}: {text}"

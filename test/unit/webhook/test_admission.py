@@ -96,7 +96,9 @@ def test_a_claim_whose_time_is_over_before_it_begins_is_refused_with_the_present
 
 def slot_admission(make, slots=(), claims=(), policy=None, *, group=True):
     found = (make.group() if group is True else group) or None
-    return SlotAdmission(lambda ns, n: found, lambda node: slots, lambda ns, n: claims, policy or PodPolicy())
+    return SlotAdmission(
+        lambda ns, n: found, lambda node: slots, lambda ns, n: claims, policy or PodPolicy(), lambda ns, n: False
+    )
 
 
 def test_two_slots_cannot_name_one_node(make):
@@ -113,6 +115,15 @@ def test_the_node_name_is_fixed_while_a_claim_is_live(make):
     assert "end the claim first" in causes(live)["spec.kubernetesNodeName"]
     ended = slot_admission(make, claims=[make.claim(phase="failed")])(review(renamed, "UPDATE", make.slot()))
     assert ended.allowed
+
+
+def test_a_slot_whose_owner_has_the_machine_keeps_its_node(make):
+    judge = SlotAdmission(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
+    renamed = make.slot(spec={"kubernetesNodeName": "another"})
+    assert (
+        "its owner has the machine" in causes(judge(review(renamed, "UPDATE", make.slot())))["spec.kubernetesNodeName"]
+    )
+    assert judge(review(make.slot(), "UPDATE", make.slot())).allowed
 
 
 def test_an_unknown_group_is_a_warning_since_slots_may_come_first(make):
@@ -227,6 +238,12 @@ def test_a_node_that_stays_while_its_machine_sleeps_is_a_warning(make):
     slot = make.slot(spec={"power": power})
     (said,) = slot_admission(make)(review(slot)).warnings
     assert "use restart" in said
+
+
+def test_a_machine_that_is_to_leave_its_cluster_needs_a_startup_that_rejoins_it(make):
+    slot = make.slot(spec={"reclaimPodSpec": {"image": "local"}})
+    (said,) = slot_admission(make)(review(slot)).warnings
+    assert "rejoins a machine that is on" in said
 
 
 def test_an_account_whose_token_is_not_mounted_is_a_warning(make):
