@@ -71,6 +71,8 @@ def _ask(client: Client, machine: ScheduledMachine, reason: str) -> str:
         names.ANNOTATION_RECLAIM_REQUESTED_AT: None,  # The manager dates it, by the server's clock.
     }
     try:
+        if client.get(CoreNode, node.name).uid != node.uid:  # It serves another cluster, and has a namesake here.
+            raise CommandError(away)
         client.patch(CoreNode, node.name, None, MergePatch({"metadata": {"annotations": marks}}))
     except NotFoundError:
         raise CommandError(away) from None

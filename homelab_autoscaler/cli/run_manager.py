@@ -133,6 +133,7 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
         jobs=jobs,
         policy=policy,
         own_node=flags.own_node,
+        own_pod=known.pod,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         contact=provider.contact if provider else None,

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.controllers.slot_checks import rightful
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
 from homelab_autoscaler.lifecycle.scopes import INDEX_NODE_NAME
 from homelab_autoscaler.runtime import Result
 
@@ -18,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.lifecycle.scopes import CachedScopes
     from homelab_autoscaler.reclaim.projection import Projection
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import EventRecorder, Lister, Request
 
 _NOT_INSTALLED_AGAIN = 3600.0
@@ -39,6 +39,7 @@ class AgentReconciler:
         scopes: CachedScopes,
         without_slot: Callable[[str], Sequence[object]],
         projection: Projection,
+        protection: Protection,
     ) -> None:
         self._events = recorder
         self._nodes = nodes
@@ -46,20 +47,22 @@ class AgentReconciler:
         self._scopes = scopes
         self._without_slot = without_slot
         self._projection = projection
+        self._protection = protection
 
     def reconcile(self, request: Request) -> Result:
         """One pass over a node."""
         node = self._nodes.get(request.name)
         if node is None:
             return Result()
-        if self._without_slot(node.name):
-            return Result()
         named = self._slots.by_index(INDEX_NODE_NAME, node.name)
         slot = next((slot for slot in named if rightful(slot, named) is None), None)
         scope = self._scopes.read(slot.namespace, slot.name) if slot is not None else None
-        wanted = patterns(scope) if scope is not None and _watched(scope, node) else ()
-        if self._projection.bring(node, wanted) or slot is None:
+        if self._without_slot(node.name) and not (scope is not None and scope.has_owner):
             return Result()
+        named_by_owner = patterns(scope) if scope is not None and _watched(scope) else ()
+        wanted = () if self._protection.of(node, slot) else named_by_owner
+        if self._projection.bring(node, wanted) or slot is None:
+            return Result(requeue_after=self._protection.good_for(node.name) if named_by_owner else None)
         text = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
@@ -75,7 +78,6 @@ def patterns(scope: SlotScope) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _watched(scope: SlotScope, node: CoreNode) -> bool:
+def _watched(scope: SlotScope) -> bool:
     """Whether the machine is in our hands and may be taken out of them."""
-    protected = is_control_plane(node) and not scope.slot.spec.allow_control_plane
-    return scope.has_owner and not protected and not scope.slot.marked and (not scope.held or scope.returning)
+    return scope.has_owner and not scope.slot.marked and (not scope.held or scope.returning)

@@ -11,6 +11,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory
+from homelab_autoscaler.claim.owner_request import has_owner
 from homelab_autoscaler.claim.recorder import ClaimRecorder
 from homelab_autoscaler.controllers.agents import AgentReconciler
 from homelab_autoscaler.controllers.claim import ClaimReconciler
@@ -32,7 +33,7 @@ from homelab_autoscaler.controllers.scheduled_machine import ScheduledMachineRec
 from homelab_autoscaler.controllers.shared_ids import INDEX_PROVIDER_ID, SharedProviderIds, provider_id_of_node
 from homelab_autoscaler.controllers.slot import SlotReconciler
 from homelab_autoscaler.controllers.slot_account import SlotAccount
-from homelab_autoscaler.controllers.slot_checks import problem
+from homelab_autoscaler.controllers.slot_checks import problem, rightful
 from homelab_autoscaler.controllers.slot_conditions import SlotConditions
 from homelab_autoscaler.controllers.slot_departure import SlotDeparture
 from homelab_autoscaler.controllers.trim import trimmed_job, trimmed_node
@@ -94,6 +95,7 @@ from homelab_autoscaler.reclaim.flip import Flip
 from homelab_autoscaler.reclaim.giving_back import GivingBack
 from homelab_autoscaler.reclaim.leaving import Leaving
 from homelab_autoscaler.reclaim.projection import Projection
+from homelab_autoscaler.reclaim.protection import Protection
 from homelab_autoscaler.runtime import ControllerBuilder, Request, ServerClock
 from homelab_autoscaler.runtime.predicate import annotations_changed, any_of, labels_changed, objects
 from homelab_autoscaler.runtime.queue import ExponentialLimiter
@@ -201,6 +203,7 @@ class _Engine:
         self.slots = manager.cache.lister(Node)
         self.groups = manager.cache.lister(Group)
         self.claims = manager.cache.lister(NodeClaim)
+        self.reclaims = manager.cache.lister(NodeReclaim)
         self.machines = manager.cache.lister(ScheduledMachine)
         self.refusals = Refusals(clock, settings.finalizer_poll, settings.idle_resync)
         client.on_answer(self.refusals.heard)
@@ -232,6 +235,7 @@ class _Engine:
         self.at_work = AtWork(client, recorder)
         self.giving_back = GivingBack(client, self.marks, self.jobs, settings.return_grace)
         self.projection = Projection(client, options.agent_namespace)
+        self.protection = Protection(options.own_node, options.own_pod, self.nodes.list)
         self.reporter = Reporter(client, settings)
         volumes = Volumes(client)
         self.farewell = NodeFarewell(self.marks, volumes, recorder, settings)
@@ -353,7 +357,15 @@ class _Engine:
             drain_timeout=drain_timeout,
             flip=self.flip,
             projection=self.projection,
+            protection=self.protection,
+            of_slot=self._heard_by_slot,
         )
+
+    def _heard_by_slot(self, node: CoreNode) -> bool:
+        named = self.slots.by_index(INDEX_NODE_NAME, node.name)
+        if any(self.reclaims.get(slot.name, slot.namespace) for slot in named):
+            return True
+        return any(has_owner(slot, self._schedules_of(slot)) for slot in named if rightful(slot, named) is None)
 
     def scheduled(self, slot: Node) -> bool:
         """Whether a schedule wants the slot's machine now."""
@@ -580,12 +592,12 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         claims=engine.claim_recorder,
         flip=engine.flip,
         projection=engine.projection,
-        own_pod=options.own_pod,
+        protection=engine.protection,
     )
     leaving = Leaving(
         client=client, jobs=engine.jobs, locks=engine.locks, options=options.jobs, pool_nodes=engine.pool_nodes
     )
-    known = manager.cache.lister(NodeReclaim)
+    known = engine.reclaims
     reclaims = ReclaimReconciler(
         client=client,
         clock=clock,
@@ -595,6 +607,7 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         scopes=engine.scopes,
         ejection=ejection,
         leaving=leaving,
+        protection=engine.protection,
         giving_back=engine.giving_back,
     )
 
@@ -619,7 +632,8 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         nodes=engine.nodes,
         slots=engine.slots,
         scopes=engine.scopes,
-        without_slot=engine.mappers.machines_without_slot,
+        without_slot=partial(engine.machines.by_index, INDEX_MACHINE_NODE),
+        protection=engine.protection,
     )
     (
         ControllerBuilder(manager, "owner-request")
@@ -634,6 +648,7 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         scopes=engine.scopes,
         projection=engine.projection,
         without_slot=engine.mappers.machines_without_slot,
+        protection=engine.protection,
     )
     (
         ControllerBuilder(manager, "agent")

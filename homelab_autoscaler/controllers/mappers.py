@@ -125,9 +125,10 @@ class Mappers:
         return self.nodes_of_slot(slot) if slot else []
 
     def nodes_of_machine(self, machine: ScheduledMachine) -> list[Request]:
-        """The node of the slot that a ScheduledMachine names."""
-        name = machine.spec.slot_ref.name if machine.spec.slot_ref else ""
-        slot = self._slots.get(name, machine.namespace) if name else None
+        """The node of the slot that a ScheduledMachine names; without a slot, the one that it had last."""
+        if machine.spec.slot_ref is None:
+            return [Request("", machine.status.node_ref.name)] if machine.status.node_ref else []
+        slot = self._slots.get(machine.spec.slot_ref.name, machine.namespace)
         return self.nodes_of_slot(slot) if slot else []
 
     # --- to ScheduledMachines -------------------------------------------------------------------------------------

@@ -15,7 +15,6 @@ from homelab_autoscaler.claim import annotated
 from homelab_autoscaler.claim.owner_request import repeated, request_of
 from homelab_autoscaler.controllers.slot_checks import rightful
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
 from homelab_autoscaler.lifecycle.scopes import INDEX_NODE_NAME
 from homelab_autoscaler.reclaim.on_node import clear_request, date_request
 from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, Result
@@ -24,9 +23,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from homelab_api.core import CoreNode
+    from homelab_api.meta import KubeObject
     from homelab_autoscaler.claim.owner_request import OwnerRequest
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.lifecycle.scopes import CachedScopes
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
 
 _SOON: Final = 0.5
@@ -37,7 +38,7 @@ class OwnerRequestReconciler:
     """Reconciles nodes that carry a request.
 
     Args:
-        without_slot: the ScheduledMachines of Cluster API that have a node; they see to its requests themselves.
+        without_slot: the ScheduledMachines of Cluster API that have a node; they carry out what is not refused.
     """
 
     def __init__(
@@ -49,7 +50,8 @@ class OwnerRequestReconciler:
         nodes: Lister[CoreNode],
         slots: Lister[Node],
         scopes: CachedScopes,
-        without_slot: Callable[[str], Sequence[object]],
+        without_slot: Callable[[str], Sequence[KubeObject]],
+        protection: Protection,
     ) -> None:
         self._client = client
         self._clock = clock
@@ -58,6 +60,7 @@ class OwnerRequestReconciler:
         self._slots = slots
         self._scopes = scopes
         self._without_slot = without_slot
+        self._protection = protection
 
     def reconcile(self, request: Request) -> Result:
         """One pass over a node."""
@@ -69,22 +72,28 @@ class OwnerRequestReconciler:
         slot = next((slot for slot in named if rightful(slot, named) is None), None)
         scope = self._scopes.read(slot.namespace, slot.name) if slot is not None else None
         if scope is None or not scope.has_owner:
-            if not self._without_slot(node.name):
+            machines = self._without_slot(node.name)
+            if not machines:
                 self._unheard(node, asked)
+            elif why := self._protection.of(node):
+                self._refuse(node, asked, why, machines)
             return Result()
         if repeated(asked, scope.slot):
             clear_request(self._client, node)
             return Result()
-        if is_control_plane(node) and not scope.slot.spec.allow_control_plane:
-            text = f"node {node.name} has a control-plane role: the request ({asked.reason}) is refused"
-            self._events.event(scope.slot, "Warning", events.NODE_PROTECTED, text)
-            self._events.event(node, "Warning", events.NODE_PROTECTED, text)
-            clear_request(self._client, node)
+        if why := self._protection.of(node, scope.slot):
+            self._refuse(node, asked, why, [scope.slot, *scope.schedules])
             return Result()
         if not asked.dated:
             date_request(self._client, node, self._clock.now())
             return Result()
         return self._take_down(scope, asked)
+
+    def _refuse(self, node: CoreNode, asked: OwnerRequest, why: str, concerned: Sequence[KubeObject]) -> None:
+        text = f"{why}: the request ({asked.reason}) is refused"
+        for about in (*concerned, node):
+            self._events.event(about, "Warning", events.NODE_PROTECTED, text)
+        clear_request(self._client, node)
 
     def _take_down(self, scope: SlotScope, asked: OwnerRequest) -> Result:
         """From here on a NodeReclaim stands for the request; one that is on its way out is waited for."""

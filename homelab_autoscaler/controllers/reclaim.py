@@ -18,7 +18,6 @@ from homelab_api.v2alpha1 import NodeReclaim, ReclaimPhase, ReclaimSource
 from homelab_autoscaler.claim.owner_request import HandledRequest, repeated, request_of
 from homelab_autoscaler.controllers.slot_account import write_metadata
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
 from homelab_autoscaler.reclaim.on_node import clear_request
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
 
@@ -32,6 +31,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.reclaim.ejection import Ejection
     from homelab_autoscaler.reclaim.giving_back import GivingBack
     from homelab_autoscaler.reclaim.leaving import Leaving
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
 
 _LOOK_AGAIN: Final = 0.5
@@ -55,6 +55,7 @@ class ReclaimReconciler:
         ejection: Ejection,
         leaving: Leaving,
         giving_back: GivingBack,
+        protection: Protection,
     ) -> None:
         self._client = client
         self._clock = clock
@@ -65,6 +66,7 @@ class ReclaimReconciler:
         self._ejection = ejection
         self._leaving = leaving
         self._giving_back = giving_back
+        self._protection = protection
 
     def reconcile(self, request: Request) -> Result:
         """One pass; see the module."""
@@ -85,8 +87,8 @@ class ReclaimReconciler:
                 return Result()
             marks = {names.ANNOTATION_CLOSED_NODE: scope.node_name}
             reclaim = self._finalizers(reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], marks)
-        if scope.node is not None and is_control_plane(scope.node) and not scope.slot.spec.allow_control_plane:
-            return self._protected(scope, reclaim)
+        if scope.node is not None and (why := self._protection.of(scope.node, scope.slot)):
+            return self._protected(scope, reclaim, why)
         if not scope.carried_out(reclaim):
             return self._eject(scope, reclaim)
         return self._give_back(scope, reclaim) if reclaim.marked else self._hold(scope, reclaim)
@@ -105,7 +107,7 @@ class ReclaimReconciler:
         if not found.over:
             self._report(reclaim, ReclaimPhase.EJECTING, scope, found.conditions)
             return Result(requeue_after=_LOOK_AGAIN)
-        self._ejection.keep(scope)
+        self._ejection.keep(scope, recorded=False)
         since = instant or format_time(reclaim.metadata.creation_timestamp or scope.now)
         done = HandledRequest(node_uid, since, reclaim.uid).text()
         write_metadata(self._client, scope.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: done}})
@@ -129,7 +131,7 @@ class ReclaimReconciler:
             return Result()
         self._clear_repeat(scope)
         self._ejection.end_jobs(scope)
-        self._ejection.keep(scope)
+        self._ejection.keep(scope, recorded=True)
         left = self._leaving.step(scope, reclaim)
         self._report(reclaim, ReclaimPhase.HELD, scope, left.conditions)
         since = reclaim.metadata.creation_timestamp or scope.now
@@ -156,15 +158,15 @@ class ReclaimReconciler:
         self._events.event(scope.slot, "Normal", events.MACHINE_RETURNED, "its owner gave the machine back")
         return Result()
 
-    def _protected(self, scope: SlotScope, reclaim: NodeReclaim) -> Result:
+    def _protected(self, scope: SlotScope, reclaim: NodeReclaim, why: str) -> Result:
         """A machine that the cluster stands on holds, and is not ejected."""
         if reclaim.marked:
             self._let_go(reclaim)
             return Result()
-        text = f"node {scope.node_name} has a control-plane role: nothing is ejected from it; no power command is sent"
+        text = f"{why}: nothing is ejected from it; no power command is sent"
         self._events.event(scope.slot, "Warning", events.NODE_PROTECTED, text, dedupe=())
         self._report(reclaim, ReclaimPhase.HELD, scope, ())
-        return Result()
+        return Result(requeue_after=self._protection.good_for(scope.node_name))
 
     # --- writes -------------------------------------------------------------------------------------------------
 

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Drain
     from homelab_autoscaler.runtime import Client, Clock
 
+_ENDS_SOON: Final = 3.0
+"""Seconds: the one that an ejected pod gets, and what our reading of the server's clock may be off."""
 _SIDE_BY_SIDE: Final = 16
 """Deletes that are under way at once."""
 _HANGS_AFTER: Final = timedelta(seconds=10)
@@ -129,7 +131,8 @@ class Drainer:
         due: list[tuple[Pod, int]] = []
         for pod in left:
             ends = pod.metadata.deletion_timestamp
-            if ends is None:
+            # A drain may have evicted it with all of its own grace; a second delete shortens that.
+            if ends is None or (ends - now).total_seconds() > _ENDS_SOON:
                 due.append((pod, 1))
             elif may_force and now >= ends + force_after:
                 due.append((pod, 0))

@@ -48,6 +48,11 @@ class LeaderLabel:
         """For the pod that POD_NAME and POD_NAMESPACE (set by the Deployment) name."""
         return cls(client, os.environ.get("POD_NAME", ""), os.environ.get("POD_NAMESPACE", ""))
 
+    @property
+    def pod(self) -> str:
+        """`<namespace>/<name>` of the own pod; "" outside a pod."""
+        return f"{self._namespace}/{self._name}" if self._name else ""
+
     def claim(self) -> None:
         """Make this pod the only one with the label."""
         if not self._name:

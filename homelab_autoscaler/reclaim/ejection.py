@@ -20,7 +20,6 @@ from homelab_api.v2alpha1 import Reason, ReclaimCondition, ReclaimSource
 from homelab_autoscaler.lifecycle.node_marks import reclaim_patch
 
 if TYPE_CHECKING:
-    from homelab_api.core import Pod
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeReclaim
     from homelab_autoscaler.claim.recorder import ClaimRecorder
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.reclaim.flip import Flip
     from homelab_autoscaler.reclaim.projection import Projection
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import Clock
 
 FOLLOWED: Final = 30.0
@@ -55,7 +55,7 @@ class Ejection:
     """Clears machines of slots.
 
     Args:
-        own_pod: tells the manager's own pod, which goes last.
+        protection: tells the manager's own pod, which goes last.
     """
 
     def __init__(
@@ -68,7 +68,7 @@ class Ejection:
         claims: ClaimRecorder,
         flip: Flip,
         projection: Projection,
-        own_pod: str = "",
+        protection: Protection,
     ) -> None:
         self._clock = clock
         self._jobs = jobs
@@ -77,7 +77,7 @@ class Ejection:
         self._claims = claims
         self._flip = flip
         self._projection = projection
-        self._own_pod = own_pod
+        self._protection = protection
         self._lock = threading.Lock()
         self._begun: dict[str, float] = {}
 
@@ -119,12 +119,17 @@ class Ejection:
         for job in scope.unfinished(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
             self._jobs.delete(job)
 
-    def keep(self, scope: SlotScope) -> None:
-        """Keep a held machine clear: a new node object, or a hand, may have opened it again."""
+    def keep(self, scope: SlotScope, *, recorded: bool) -> None:
+        """Keep a held machine clear: a new node object, or a hand, may have opened it again.
+
+        Args:
+            scope: the slot.
+            recorded: the slot says that the ejection is over, so that the manager's own pod may go too.
+        """
         if scope.node is None:
             return
         node, _ = self._marks.attempt(scope.node, reclaim_patch(scope.node, "NoExecute"))
-        self._drainer.eject(node, self._spared, _FORCE_AFTER)
+        self._drainer.eject(node, lambda pod: not recorded and self._protection.goes_last(pod), _FORCE_AFTER)
 
     def forget(self, reclaim: NodeReclaim) -> None:
         """The ejection is over."""
@@ -136,11 +141,7 @@ class Ejection:
             return []
         self._projection.bring(scope.node, ())
         node, _ = self._marks.attempt(scope.node, reclaim_patch(scope.node, "NoSchedule"))
-        return self._drainer.eject(node, self._spared, _FORCE_AFTER)
-
-    def _spared(self, pod: Pod) -> bool:
-        """The agent's pod belongs to a DaemonSet and stays; our own goes last, or nobody ends this."""
-        return bool(self._own_pod) and f"{pod.namespace}/{pod.name}" == self._own_pod
+        return self._drainer.eject(node, self._protection.goes_last, _FORCE_AFTER)
 
     def _late(self, uid: str) -> bool:
         """Whether the outcomes were followed for long enough; by this process, so that a new leader tries as well."""

@@ -1,6 +1,7 @@
 """What the agent on a machine is told: a label that brings it there, and a ConfigMap that says what to look for.
 
 One function decides both. Neither outlives the wish for it: a node without them carries no trace of the agent.
+The ConfigMap belongs to its node, so that it goes with it even while no manager runs.
 Source: finos/5-spot, emergency reclaim, "Opt-in installation".
 """
 
@@ -10,11 +11,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
-from homelab_api.meta import ObjectMeta
+from homelab_api.meta import ObjectMeta, OwnerReference
 from homelab_autoscaler.reclaim.config_map import config_map_name
 from homelab_autoscaler.reclaim.patterns import CONFIG_KEY, render
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
+    ApiError,
     ConflictError,
     DeniedError,
     ForbiddenError,
@@ -50,7 +52,7 @@ class Projection:
         labelled = node.metadata.labels.get(names.LABEL_RECLAIM_AGENT) == names.RECLAIM_AGENT_ENABLED
         if patterns:
             try:
-                installed = self._keep(config_map_name(node.name), render(patterns))
+                installed = self._keep(node, render(patterns))
             except ForbiddenError as error:
                 _unless_denied(error)
                 installed = False
@@ -59,9 +61,18 @@ class Projection:
             if not labelled:
                 self._label(node, names.RECLAIM_AGENT_ENABLED)
         elif names.LABEL_RECLAIM_AGENT in node.metadata.labels:
-            self._label(node, None)
-            self.forget(node.name)
+            self._withdraw(node)
         return True
+
+    def _withdraw(self, node: CoreNode) -> None:
+        """The label goes last: after a crash it alone tells that a ConfigMap may be left."""
+        try:
+            self.forget(node.name)
+        except ApiError as error:
+            if error.status:  # An ejection begins with this, and must not meet the same refusal at each try.
+                self._label(node, None)
+            raise
+        self._label(node, None)
 
     def forget(self, node_name: str) -> None:
         """Delete the ConfigMap of a node, which may be gone; never one that somebody made since."""
@@ -74,20 +85,25 @@ class Projection:
         except ForbiddenError as error:
             _unless_denied(error)
 
-    def _keep(self, name: str, text: str) -> bool:
+    def _keep(self, node: CoreNode, text: str) -> bool:
+        name = config_map_name(node.name)
+        owner = OwnerReference(api_version="v1", kind="Node", name=node.name, uid=node.uid)
         try:
             present = self._client.get(ConfigMap, name, self._namespace)
         except NotFoundError:
-            metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(_LABELS))
+            metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(_LABELS), owner_references=[owner])
             try:
                 self._client.create(ConfigMap(metadata=metadata, data={CONFIG_KEY: text}))
             except AlreadyExistsError:
-                return self._keep(name, text)
+                return self._keep(node, text)
             except NotFoundError:
                 return False
             return True
-        if present.data.get(CONFIG_KEY) != text:
-            self._client.patch(ConfigMap, name, self._namespace, MergePatch({"data": {CONFIG_KEY: text}}))
+        if present.data.get(CONFIG_KEY) != text or [entry.uid for entry in present.metadata.owner_references] != [
+            node.uid
+        ]:
+            body = {"metadata": {"ownerReferences": [owner.to_json()]}, "data": {CONFIG_KEY: text}}
+            self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
         return True
 
     def _label(self, node: CoreNode, value: str | None) -> None:

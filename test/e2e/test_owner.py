@@ -64,7 +64,8 @@ def test_a_machine_of_cluster_api_is_asked_for_on_its_node(sandbox_alone):
     assert 'the machine of scheduledmachine "web" is not in the cluster' in away.stderr
 
     stand.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "web-1"}})
-    seen = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "web-1"}}}
+    uid = stand.get("node", "web-1")["metadata"]["uid"]
+    seen = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "web-1", "uid": uid}}}
     stand.kubectl("patch", "scheduledmachine", "web", "--subresource=status", "--type=merge", "-p", json.dumps(seen))
     assert 'node "web-1" asked for' in stand.cli("reclaim", "sm/web", "-r", "a visit").stdout
     marks = stand.get("node", "web-1")["metadata"]["annotations"]

@@ -17,7 +17,7 @@ from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import power
-from homelab_autoscaler.reclaim.comeback import counted, spaced
+from homelab_autoscaler.reclaim.comeback import counted, given_back, spaced
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.base import Outcome, Seen
 from homelab_autoscaler.schedule.backend.capi_adopt import adopt
@@ -26,7 +26,7 @@ from homelab_autoscaler.schedule.backend.capi_drain import NodeDrain
 from homelab_autoscaler.schedule.backend.capi_find import POLL, Finder, Found
 from homelab_autoscaler.schedule.backend.capi_kinds import Kinds
 from homelab_autoscaler.schedule.backend.capi_node import unmarked_patch
-from homelab_autoscaler.schedule.backend.capi_reclaim import MachineReclaim, asked_of
+from homelab_autoscaler.schedule.backend.capi_reclaim import MachineReclaim
 from homelab_autoscaler.schedule.backend.capi_remove import Removal, abandoned
 from homelab_autoscaler.schedule.backend.capi_report import machine_ready, refs_of
 from homelab_autoscaler.schedule.backend.capi_serve import NodeService, no_node
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node_marks import NodeMarks
     from homelab_autoscaler.reclaim.flip import Flip
     from homelab_autoscaler.reclaim.projection import Projection
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.base import Ending
 
@@ -63,6 +64,7 @@ class CapiBackend:
         client: may write what `install.rights.CLUSTER_API_RIGHTS` says.
         node: the node of a name, from a cache that keeps its metadata and spec whole.
         drain_timeout: how long the pods of a ScheduledMachine may take to leave.
+        of_slot: whether a slot holds the node for its owner, or sees to its agent and its requests.
     """
 
     def __init__(
@@ -76,6 +78,8 @@ class CapiBackend:
         drain_timeout: Callable[[ScheduledMachine], timedelta],
         flip: Flip,
         projection: Projection,
+        protection: Protection,
+        of_slot: Callable[[CoreNode], bool],
     ) -> None:
         self._client = client
         self._marks = marks
@@ -86,8 +90,16 @@ class CapiBackend:
         self._removal = Removal(client, NodeDrain(marks, drainer))
         self._service = NodeService(marks)
         self._flip = flip
+        self._of_slot = of_slot
         self._reclaim = MachineReclaim(
-            client=client, marks=marks, drainer=drainer, removal=self._removal, flip=flip, projection=projection
+            client=client,
+            marks=marks,
+            drainer=drainer,
+            removal=self._removal,
+            flip=flip,
+            projection=projection,
+            protection=protection,
+            of_slot=of_slot,
         )
 
     def look(self, machine: ScheduledMachine, now: datetime) -> CapiSeen:
@@ -103,7 +115,8 @@ class CapiBackend:
             child=bool(found.ours),
             going=_going(machine, found),
             serving=body is not None and not body.marked and bool(found.node_name),
-            request=asked_of(machine, found.node),
+            request=self._reclaim.asked(machine, found.node),
+            asked_at=body.metadata.creation_timestamp if body is not None else None,
             refs=refs_of(machine, found),
             conditions=(machine_ready(machine, found, now),),
             found=found,
@@ -121,6 +134,9 @@ class CapiBackend:
             if returning is None:  # Counted: what says that a return is due may go.
                 self._flip.over(machine)
             return Outcome(done=False, again_at=now, reclaim=returning)
+        by_hand = given_back(machine)
+        if by_hand is not None and by_hand.returned_at is None:  # Else it was we who took the mark off, just above.
+            return Outcome(done=False, again_at=now, reclaim=by_hand)
         return self._creation.step(machine, _found(seen), seen.refs, now)
 
     def serve(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
@@ -135,7 +151,7 @@ class CapiBackend:
         if found.node is None:
             return Outcome(again_at=now + (_SERVING_POLL if found.elsewhere else POLL), conditions=no_node(machine))
         self._reclaim.tend(machine, found.node)
-        node, tainted = self._service.step(machine, found.node)
+        node, tainted = self._service.step(machine, found.node, of_slot=self._of_slot(found.node))
         taints = recorded(node)
         return Outcome(
             again_at=now + (_SERVING_POLL if power(node) is PowerState.ON else POLL),

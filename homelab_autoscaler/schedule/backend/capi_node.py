@@ -33,7 +33,9 @@ def unmarked_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObject:
         return {}
     patch = undrain_patch(node)
     spec = dict(patch.get("spec", {}))
-    left = [taint for taint in without_ours(node) if taint.key != names.TAINT_DRAINING]
+    # On a slot's node the taint of a reclaim is that of its NodeReclaim.
+    closing = {names.TAINT_DRAINING, *(() if names.LABEL_NODE in node.metadata.labels else (names.TAINT_RECLAIMED,))}
+    left = [taint for taint in without_ours(node) if taint.key not in closing]
     if left != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in left]
     gone = dict.fromkeys((ANNOTATION_MACHINE_UID, ANNOTATION_APPLIED_TAINTS))

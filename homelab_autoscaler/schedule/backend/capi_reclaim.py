@@ -2,6 +2,7 @@
 
 What was asked is on the ScheduledMachine before anything is done: the node goes in the course of this, and the request
 on it. Pods first, then the schedule is switched off, then the Machine goes, without a drain of Cluster API's own.
+A node that outlives its Machine stays closed until the machine serves again: its kubelet may still take pods.
 Source: finos/5-spot, emergency reclaim, "Sequence of operations".
 """
 
@@ -16,9 +17,10 @@ from homelab_autoscaler.lifecycle.node_marks import reclaim_patch
 from homelab_autoscaler.reclaim.comeback import begun
 from homelab_autoscaler.reclaim.on_node import clear_request, date_request
 from homelab_autoscaler.schedule.backend.base import End, Ending, Outcome
-from homelab_autoscaler.schedule.backend.capi_node import marked_patch, unmarked_patch
+from homelab_autoscaler.schedule.backend.capi_node import marked_patch
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node_marks import NodeMarks
     from homelab_autoscaler.reclaim.flip import Flip
     from homelab_autoscaler.reclaim.projection import Projection
+    from homelab_autoscaler.reclaim.protection import Protection
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi_find import Found
     from homelab_autoscaler.schedule.backend.capi_remove import Removal
@@ -34,7 +37,7 @@ if TYPE_CHECKING:
 _FORCE_AFTER: Final = timedelta(seconds=10)
 
 
-def asked_of(machine: ScheduledMachine, node: CoreNode | None) -> OwnerRequest | None:
+def _asked_of(machine: ScheduledMachine, node: CoreNode | None) -> OwnerRequest | None:
     """The request that is still to be carried out: one that was begun, whatever became of its node, or a new one."""
     taken = machine.status.reclaim
     if taken is not None and taken.handled_at is None:
@@ -60,6 +63,8 @@ class MachineReclaim:
         removal: Removal,
         flip: Flip,
         projection: Projection,
+        protection: Protection,
+        of_slot: Callable[[CoreNode], bool],
     ) -> None:
         self._client = client
         self._marks = marks
@@ -67,10 +72,17 @@ class MachineReclaim:
         self._removal = removal
         self._flip = flip
         self._projection = projection
+        self._protection = protection
+        self._of_slot = of_slot
+
+    def asked(self, machine: ScheduledMachine, node: CoreNode | None) -> OwnerRequest | None:
+        """What is to be carried out here: nothing new that a slot follows, or that is refused."""
+        ours = node is not None and not self._of_slot(node) and not self._protection.of(node)
+        return _asked_of(machine, node if ours else None)
 
     def step(self, machine: ScheduledMachine, found: Found, asked: OwnerRequest, now: datetime) -> Outcome:
         """Send what is still to be sent; `done` when the machine is its owner's."""
-        node = found.node if found.node is not None and found.node.uid == asked.node_uid else None
+        node = next((one for one in (found.node, found.left) if one is not None and one.uid == asked.node_uid), None)
         if not asked.dated and node is not None:
             date_request(self._client, node, now)
             return Outcome(done=False, again_at=now)
@@ -80,14 +92,16 @@ class MachineReclaim:
             self._projection.bring(node, ())
             patch = marked_patch(node, machine, reclaim_patch(node, "NoSchedule"))
             node, _ = self._marks.attempt(node, patch)
-            self._drainer.eject(node, lambda _: False, _FORCE_AFTER)
+            self._drainer.eject(node, self._protection.goes_last, _FORCE_AFTER)
         self._flip.off(machine, asked.identity, asked.reason)
         ended = self._removal.step(machine, found, Ending(End.KILL_SWITCH, now, timedelta()), now)
+        if node is not None and node.name == self._protection.own_node:
+            # All is sent that the owner waits for; the next leader sees to the rest.
+            self._drainer.eject(node, lambda _: False, _FORCE_AFTER)
         if not ended.done:
             return replace(ended, failed="")
         if node is not None:
             clear_request(self._client, node)
-            self._marks.attempt(node, unmarked_patch(node, machine))
         assert machine.status.reclaim is not None
         return Outcome(reclaim=machine.status.reclaim.model_copy(update={"handled_at": now}))
 
@@ -96,4 +110,7 @@ class MachineReclaim:
         asked = request_of(node)
         if asked is not None and _is_handled(machine, asked):
             clear_request(self._client, node)
-        self._projection.bring(node, machine.spec.kill_if_commands or ())
+        # Until the status names the node, the controller of agents takes it for nobody's, and would undo this.
+        known = machine.status.node_ref
+        if known is not None and known.name == node.name and not self._of_slot(node):
+            self._projection.bring(node, () if self._protection.of(node) else machine.spec.kill_if_commands or ())

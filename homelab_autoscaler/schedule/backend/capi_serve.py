@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.conditions import condition
 from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.lifecycle.node_marks import undrain_patch
+from homelab_autoscaler.lifecycle.node_marks import freed_patch
 from homelab_autoscaler.phase import power
 from homelab_autoscaler.schedule.backend.capi_node import marked_patch
 from homelab_autoscaler.schedule.backend.node_taints import plan, recorded
@@ -26,7 +26,7 @@ class NodeService:
     def __init__(self, marks: NodeMarks) -> None:
         self._marks = marks
 
-    def step(self, machine: ScheduledMachine, node: CoreNode) -> tuple[CoreNode, Condition | None]:
+    def step(self, machine: ScheduledMachine, node: CoreNode, *, of_slot: bool) -> tuple[CoreNode, Condition | None]:
         """Open the node if the cordon is ours, and bring its taints in line.
 
         Returns:
@@ -35,9 +35,10 @@ class NodeService:
         Raises:
             ConflictError: the node changed since it was read; the next pass decides anew.
         """
-        # A slot that has the same machine has its say over the cordon: it may be draining the node.
-        of_slot = names.LABEL_NODE in node.metadata.labels
-        node, refusal = self._marks.attempt(node, {} if of_slot else undrain_patch(node))
+        # A slot that has the same machine has its say over the cordon: it may drain the node, or hold it.
+        # Its label comes only with its first claim.
+        of_slot = of_slot or names.LABEL_NODE in node.metadata.labels
+        node, refusal = self._marks.attempt(node, {} if of_slot else freed_patch(node))
         if not machine.spec.node_taints and not recorded(node):
             return node, None
         if power(node) is not PowerState.ON:

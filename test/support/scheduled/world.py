@@ -19,6 +19,7 @@ from homelab_autoscaler.lifecycle.drain import Drainer
 from homelab_autoscaler.lifecycle.node_marks import NodeMarks
 from homelab_autoscaler.reclaim.flip import Flip
 from homelab_autoscaler.reclaim.projection import Projection
+from homelab_autoscaler.reclaim.protection import Protection
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.capi import CapiBackend
 from homelab_simulation.clusterapi import ClusterApi
@@ -55,6 +56,8 @@ def backend_for(client, clock, node):
         drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
         flip=Flip(client, Silent()),
         projection=Projection(client, "agents"),
+        protection=Protection(),
+        of_slot=lambda _: False,
     )
 
 

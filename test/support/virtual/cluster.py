@@ -141,13 +141,19 @@ def at_once(work: Any) -> Any:
 class Cluster:
     """Everything, from `with` to its end. Times are true seconds, but they are virtual."""
 
-    def __init__(self, *, settings: Settings | None = None, server: ApiServerOptions | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        settings: Settings | None = None,
+        server: ApiServerOptions | None = None,
+        companions: tuple[Any, ...] = (),
+    ) -> None:
         self.settings = settings or Settings()
         self.time = ManualSandboxClock(START)
         self.clock = VirtualClock(self.time)
         self._loop = asyncio.new_event_loop()
         self.room = MachineRoom()
-        simulators = SimulatorOptions(host_node=False, companions=(self.room,))
+        simulators = SimulatorOptions(host_node=False, companions=(self.room, *companions))
         options = ControlPlaneOptions(server=server or ApiServerOptions(), simulators=simulators)
         self.plane = ControlPlane(options, self.time)
         self.said: list[Said] = []

@@ -108,7 +108,11 @@ PERMITTED_REPORTS = {
         "machine_ref": "whether there ever was a Machine, so that what is left are remains",
         "reclaim": "how often the machine has returned lately",
     },
-    "schedule/backend/capi_reclaim.py": {"reclaim": "what was begun for the machine's owner: the node may be gone"},
+    "schedule/backend/capi_reclaim.py": {
+        "reclaim": "what was begun for the machine's owner: the node may be gone",
+        "node_ref": "whether the controller of agents knows whose the node is",
+    },
+    "controllers/mappers.py": {"node_ref": "a hint which node an event of a schedule wakes"},
     "reclaim/comeback.py": {"reclaim": "when the machine went to its owner, and how often it has returned lately"},
     "lifecycle/scopes.py": {"node_ref": "a hint whom an event of a node wakes; the Machine itself decides"},
     "schedule/backend/capi_find.py": {

@@ -1,0 +1,25 @@
+"""What the Deployment tells the manager of itself reaches the controllers."""
+
+from typer.testing import CliRunner
+
+from homelab_autoscaler.cli import manager, run_manager
+from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.runtime import ClientConfig
+
+
+def test_the_controllers_know_the_managers_node_and_pod(monkeypatch):
+    told = []
+
+    def assemble(_manager, _settings, options):
+        told.append((options.own_node, options.own_pod))
+        raise CommandError("far enough")
+
+    monkeypatch.setattr(run_manager, "assemble", assemble)
+    monkeypatch.setattr(run_manager, "cluster_config", lambda *_: ClientConfig.for_url("http://nowhere.invalid"))
+    for asks in ("check_cluster", "check_free", "manager_user"):
+        monkeypatch.setattr(run_manager, asks, lambda *_: "")
+    for changes_the_process in ("configure_logs", "return_large_blocks"):
+        monkeypatch.setattr(manager, changes_the_process, lambda *_: None)
+    pod = {"POD_NAME": "manager-0", "POD_NAMESPACE": "own", "NODE_NAME": "desk"}
+    ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address="], env=pod)
+    assert told == [("desk", "own/manager-0")], ended.exception
