@@ -98,6 +98,9 @@ class Settings(BaseModel):
     (section 14)."""
     job_pod_force: Seconds = 2.0
     """Seconds between deleting the pod of an ended Job with grace 1 and deleting it with grace 0 (section 6)."""
+    forced_pod_wait: Seconds = 30.0
+    """Seconds past a drain's limit that pods which were deleted have for their own grace, before a power driver is let
+    at their machine (power drivers, section 1)."""
     device_pause: Seconds = 5.0
     """Seconds between the end of a Job that asked a power device and the release of the next one for the same address
     (power drivers, section 2)."""

@@ -127,6 +127,7 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
         priority_class=flags.job_priority_class,
         token_accounts=flags.admission.service_accounts,
         driver_image=lambda: flags.driver_image or known.image or _IMAGE,
+        image_node=flags.own_node,
     )
     user = manager_user(manager.client, flags.admission)
     policy = flags.admission.policy(account_of(user), flags.ports.grpc_service)

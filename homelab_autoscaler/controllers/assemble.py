@@ -246,8 +246,7 @@ class _Engine:
         live = LiveScopes(client, self.pulse, clock, settings.off_settle, machines, watching=watching)
         self.turns = BootTurns(manager.cache, client, options.namespace, self.claim_recorder, settings)
         devices = Devices(manager.cache.lister(Job), settings.device_pause)
-        image = options.jobs.driver_image
-        releaser = Releaser(live, self.jobs, self.locks, clearing, self.turns, devices, image)
+        releaser = Releaser(live, self.jobs, self.locks, clearing, self.turns, devices, options.jobs.driver_image)
         gate = ReadinessGate(
             client=client,
             claims=self.claim_recorder,

@@ -77,9 +77,8 @@ def _wrong(facts: Facts, given: dict[str, list[str]]) -> Iterator[str]:
     kept = [
         slot.name
         for group in facts.groups
-        if not group.spec.delete_node_objects
         for slot in facts.slots
-        if slot.group == group.name
+        if slot.group == group.name and slot.keeps_node(group)
     ]
     limit = (
         int(given["ok-total-unready-count"][-1])

@@ -170,9 +170,13 @@ class NodeClearing:
                 raise
             return self._unseen(scope, node, error, ends, told=told)
         still_open = "" if closed(node) or refusal is None else f"it could not be cordoned: {refusal.message}"
+        graced = progress.forced and _has_grace(scope, limits)
         if (progress.forced or still_open) and not told:
             named = "; ".join(part for part in (still_open, _some(progress.waiting, "; ")) if part)
-            self._events.event(scope.slot, "Warning", events.DRAIN_FORCED, f"node {node.name}: {named}")
+            once = (format_time(since),) if graced else None
+            self._events.event(scope.slot, "Warning", events.DRAIN_FORCED, f"node {node.name}: {named}", dedupe=once)
+        if graced and not told and scope.now < ends + timedelta(seconds=self._settings.forced_pod_wait):
+            return Uncleared(scope.now + timedelta(seconds=self._settings.drain_pass))
         if progress.done:
             return None
         pause = self._settings.finalizer_poll if progress.barred else self._settings.drain_pass
@@ -249,6 +253,11 @@ class NodeClearing:
         )
         entry = condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", text)
         return Uncleared(min(ends, scope.now + timedelta(seconds=self._settings.finalizer_poll)), (entry,))
+
+
+def _has_grace(scope: SlotScope, limits: Drain) -> bool:
+    """Whether pods that were deleted at the limit are waited for: a device may take their power within a second."""
+    return scope.slot.spec.shutdown_pod_spec is None and limits.force and bool(limits.timeout)
 
 
 def _some(entries: list[str] | tuple[str, ...], between: str = ", ") -> str:

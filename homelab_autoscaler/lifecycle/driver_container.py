@@ -51,6 +51,8 @@ def give_order(container: JsonObject, order: PowerOrder, taken: Collection[str] 
         {"name": ENV_SECRETS, "value": ":".join(secrets.values())},
         {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
     ]
+    # The registry may be on the very machine that is to be switched on.
+    container["imagePullPolicy"] = "IfNotPresent"
     container["volumeMounts"] = [
         {"name": volume, "mountPath": secrets[name], "readOnly": True} for name, volume in volumes.items()
     ]

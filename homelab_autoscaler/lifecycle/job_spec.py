@@ -50,6 +50,7 @@ class JobOptions:
         token_accounts: patterns of the accounts whose token a slot that names them gets; by default of none.
         lans: networks that nodes of no pool are labelled with, for Jobs that wake machines.
         driver_image: the image with the power drivers: the manager's own, which it learns when it leads.
+        image_node: a node that has that image for certain, the manager's; "" if none is known.
         priority_class: so that a power command is not starved by the load it is to relieve; "" for the default.
     """
 
@@ -57,6 +58,7 @@ class JobOptions:
     priority_class: str = ""
     token_accounts: tuple[str, ...] = ()
     driver_image: Callable[[], str] = lambda: ""
+    image_node: str = ""
     lans: Callable[[], Iterable[str]] = tuple
 
 
@@ -125,6 +127,7 @@ def build_job(  # noqa: PLR0917 - every part of a Job's identity is given by the
                         slot.spec.kubernetes_node_name,
                         pool_nodes,
                         requirement(command.lan, options.lans()) if command.lan else [],
+                        options.image_node if command.order else "",
                     ),
                 },
             },
@@ -205,10 +208,10 @@ def _container(name: str, said: ContainerSpec, context: Mapping[str, str]) -> Js
     return container
 
 
-def _away_from(own: str, others: Iterable[str], wanted: Sequence[JsonObject]) -> JsonObject:
+def _away_from(own: str, others: Iterable[str], wanted: Sequence[JsonObject], preferred: str) -> JsonObject:
     """Neither a node with our group label nor one of these: the slot's own machine first, then others by name.
 
-    `wanted` is what else its labels have to say.
+    `wanted` is what else its labels have to say, `preferred` the node that is taken if it fits.
 
     Nodes are named by their names and not by a label's value, which is shorter than a name may be: what one slot calls
     its node must not make the Jobs of all others invalid. A name that no node can have is left out for the same
@@ -222,7 +225,11 @@ def _away_from(own: str, others: Iterable[str], wanted: Sequence[JsonObject]) ->
         "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *wanted],
         "matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [name]} for name in named],
     }
-    return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+    affinity: JsonObject = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    if _NODE_NAME.fullmatch(preferred):
+        there = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [preferred]}]}
+        affinity["preferredDuringSchedulingIgnoredDuringExecution"] = [{"weight": 100, "preference": there}]
+    return {"nodeAffinity": affinity}
 
 
 def _volumes(said: ContainerSpec) -> list[JsonObject]:

@@ -327,3 +327,30 @@ def test_a_card_is_looked_for_from_the_network_of_a_node(cluster, declared, verd
     assert "lastAddress" in made["metadata"]["annotations"][names.ANNOTATION_POWER_ORDER]
     (finding,) = cards([cluster.slot()], {"m": Probed.read(cluster.slot()).answer})
     assert (finding.verdict, "52:54:00:12:34:ab" in finding.text) == (verdict, True)
+
+
+def test_a_driver_needs_no_registry_where_the_manager_runs(driven):
+    driven.assembly = replace(driven.assembly, jobs=replace(driven.assembly.jobs, image_node="host"))
+    driven.restart()
+    driven.ready()
+    pod = next(write.after for write in driven.writes() if write.resource == "pods")["spec"]
+    (liked,) = pod["affinity"]["nodeAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    assert liked["preference"]["matchFields"][0]["values"] == ["host"]
+    assert pod["containers"][0]["imagePullPolicy"] == "IfNotPresent"
+
+
+@pytest.mark.parametrize(("pod_takes", "waited"), [(10, 10), (600, 30)])
+def test_pods_that_are_deleted_at_the_limit_have_their_grace_and_no_more_than_half_a_minute(driven, pod_takes, waited):
+    driven.group(drain={"timeout": "20s"})
+    claim = driven.ready()
+    slow = {"name": "app", "labels": {"app": "a"}, "annotations": {"kube-sandbox/stop-seconds": str(pod_takes)}}
+    spec = {"nodeName": "node-m", "terminationGracePeriodSeconds": 900, "containers": [{"name": "c", "image": "app"}]}
+    driven.client.create_json(Pod, {"metadata": slow, "spec": spec}, "lab")
+    driven.run(10)
+    driven.budget("a", {"app": "a"})
+    driven.unclaim(claim)
+    driven.until("deleted", lambda: driven.get(Pod, "app").marked)
+    driven.run(waited - 3)
+    assert commands_of_jobs(driven) == ["on"]
+    driven.until("told to go", lambda: commands_of_jobs(driven) == ["on", "off"], within=8)
+    assert driven.reasons().count("DrainForced") == 1

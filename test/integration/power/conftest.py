@@ -20,11 +20,14 @@ class QuickClock:
     def __init__(self):
         self._waited = 0.0
         self.end_at = float("inf")
+        self.settle = lambda: None
 
     def monotonic(self):
         return time.monotonic() + self._waited
 
     def wait(self, seconds):
+        if seconds:
+            self.settle()
         self._waited += seconds
         if self._waited >= self.end_at:
             raise StoppedError
@@ -56,6 +59,7 @@ class Desk:
         settings = {key: value for key, value in {**partner.settings(), **changes}.items() if value is not None}
         if way is Way.OFF and partner.driver in {"plug", "mqtt", "snmp"} and "idleBelowWatts" not in changes:
             settings["cutRunning"] = True
+        self.clock.settle = partner.settle
         order = PowerOrder(way, (Step(partner.driver, settings),), TIMEOUT)
         code, text = run.carry_out(order, self.tools(secrets or partner.secrets))
         self.said.append(text)

@@ -42,11 +42,16 @@ def way(partner):
 def test_it_switches_once_and_proves_it(desk, partner, way):
     assert desk.switch(partner, way) is Exit.DONE, desk.said
     assert partner.commands() == [way]
+    if not partner.is_the_machine:
+        assert desk.switch(partner, Way.ASK) is Exit.DONE, desk.said
+        assert "the machine is off" not in desk.said[-1]
     assert desk.switch(partner, way) is (Exit.NOBODY if partner.is_the_machine else Exit.DONE)
     assert partner.commands() == [way]
     if not partner.off_only:
         assert desk.switch(partner, Way.OFF) is Exit.DONE, desk.said
         assert desk.switch(partner, Way.OFF) is Exit.DONE
+        assert desk.switch(partner, Way.ASK) is Exit.DONE
+        assert "the machine is off" in desk.said[-1]
         assert partner.commands() == ["on", "off"]
 
 

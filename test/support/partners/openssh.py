@@ -65,6 +65,10 @@ class OpenSshMachine(Partner):
         self._server.stop()
         self._watch.join()
 
+    def settle(self):
+        if self.commands() and not (self.folder / "deaf").exists():
+            self._watch.join(30)
+
     def _silent_when_off(self):
         self._server.wait()
         self._silence = SilentPort(self.port)

@@ -88,5 +88,8 @@ class Partner:
     def leave(self):
         """Answer no more."""
 
+    def settle(self):
+        """Return when what a command began is over: a driver's waits take no true time in tests."""
+
     def commands(self):
         return self.machine.ledger

@@ -18,7 +18,7 @@ class SushyBmc(Partner):
 
     driver = "redfish"
 
-    def __init__(self, folder):
+    def __init__(self, folder, age=timedelta()):
         super().__init__(folder)
         self.secrets = {"username": "admin", "password": "s3cret-of-sushy"}
         self._server = None
@@ -27,7 +27,7 @@ class SushyBmc(Partner):
         self.stranger = make_authority("other", now, _DAY).certificate.decode()
         signer = make_authority("bmc-authority", now, _DAY)
         self.authority = signer.certificate.decode()
-        self._own = issue(signer, "bmc", now, _DAY, hosts=("127.0.0.1",), server=True)
+        self._own = issue(signer, "bmc", now - age, _DAY, hosts=("127.0.0.1",), server=True)
 
     def settings(self):
         return {"address": f"https://127.0.0.1:{self.port}", "secretName": "device", "caSecretName": "device"}

@@ -46,10 +46,10 @@ def slot(name, node_name, conditions=()):
     )
 
 
-def driven(*conditions):
+def driven(*conditions, **more):
     """A slot whose machine a device switches."""
     made = slot("one", "w1", conditions)
-    power = SlotPower.model_validate({"redfish": {"address": "http://bmc", "secretName": "bmc"}})
+    power = SlotPower.model_validate({"redfish": {"address": "http://bmc", "secretName": "bmc"}, **more})
     return made.model_copy(update={"spec": made.spec.model_copy(update={"power": power})})
 
 
@@ -221,6 +221,11 @@ CASES = {
             "groups": (group(deleteNodeObjects=False),),
             "slots": tuple(slot(f"s{number}", f"w{number}") for number in range(4)),
         },
+        Check.AUTOSCALER,
+        "--ok-total-unready-count=7",
+    ),
+    "nodes of machines that sleep": (
+        lambda _: {"slots": (driven(sleep="keepNode"),) * 4},
         Check.AUTOSCALER,
         "--ok-total-unready-count=7",
     ),
