@@ -46,7 +46,7 @@ class Rehearsal:
             until, found, by = annotated.instant(body["until"]), body["found"], str(body["by"])
         except (KeyError, ValueError, TypeError, RecursionError):
             return None
-        return until and cls(until, Call(found) if found in RESTORED else None, by)
+        return None if until is None else cls(until, Call(found) if found in RESTORED else None, by)
 
     def text(self) -> str:
         """The annotation's value."""

@@ -103,7 +103,7 @@ def ask_command(slot: Node, image: str) -> PowerCommand | None:
         return None
     found = {step.driver: step for way in (Way.ON, Way.OFF) for step in steps(power, way)}
     step = next((found[driver] for driver in _TELLING if driver in found), None)
-    return step and _asking(step, power.shutdown or power.startup, image)
+    return None if step is None else _asking(step, power.shutdown or power.startup, image)
 
 
 def card_command(slot: Node, image: str) -> PowerCommand | None:

@@ -111,7 +111,7 @@ def findings(facts, check):
 def test_a_cluster_that_is_well_has_no_finding(well):
     told = examined(well)
     assert [entry for entry in told if entry.verdict is not Verdict.OK] == []
-    assert {entry.check for entry in told} == set(Check)
+    assert {entry.check for entry in told} == set(Check) - {Check.CARDS}, "cards are looked for on request"
 
 
 def without(crd):
