@@ -106,6 +106,8 @@ class Settings(BaseModel):
     questions; 0 = only when a person asks (power drivers, section 2)."""
     drain_pass: Seconds = 1.0
     """Longest single pass of a drain in seconds; the rest is taken up by the next one (section 6)."""
+    eject_force_after: Seconds = 10.0
+    """Seconds that a pod of a reclaimed machine may outstay its end before it is deleted by force (section 10)."""
     return_grace: Seconds = 600.0
     """Seconds that a machine given back by its owner stays on though nobody claims it (section 10)."""
     return_grace_limit: Seconds = 86400.0

@@ -38,12 +38,14 @@ class OwnerRequest:
         node_uid: its identity.
         requested_at: the instant that was stated, as text.
         reason: why, printable.
+        by_hand: a person asks, and no agent.
     """
 
     node: str
     node_uid: str
     requested_at: str
     reason: str
+    by_hand: bool = False
 
     @property
     def dated(self) -> bool:
@@ -85,7 +87,11 @@ def request_of(node: CoreNode | None) -> OwnerRequest | None:
     marks = node.metadata.annotations
     reason = readable(marks.get(names.ANNOTATION_RECLAIM_REASON, "").strip(), REASON_LIMIT)
     return OwnerRequest(
-        node.name, node.uid, marks.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""), reason or "no reason given"
+        node.name,
+        node.uid,
+        marks.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""),
+        reason or "no reason given",
+        by_hand=marks.get(names.ANNOTATION_RECLAIM_BY_HAND) == _ASKED,
     )
 
 

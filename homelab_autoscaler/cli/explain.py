@@ -12,14 +12,17 @@ from rich.text import Text
 from homelab_api import names
 from homelab_api.conditions import readable
 from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.attempts import exhausted_until
 from homelab_autoscaler.claim.deadlines import in_boot_window
 from homelab_autoscaler.claim.job_identity import job_type
 from homelab_autoscaler.cli.app import single
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
+from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.explain_machine import machine_explanation
 from homelab_autoscaler.cli.hours import machines_of
+from homelab_autoscaler.cli.owned import HELP, find_owned
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.snapshot import only_watched
 from homelab_autoscaler.cli.table import age
@@ -63,7 +66,7 @@ _EXITS: Final = {
 
 
 def explain(
-    slot: Annotated[str, typer.Argument(help="Name of the slot.")],
+    slot: Annotated[str, typer.Argument(help=HELP)],
     *,
     kubeconfig: Kubeconfig = None,
     context: Context = None,
@@ -72,13 +75,18 @@ def explain(
     """Show what the operator sees of SLOT, which row of the input law that is, what runs, and what you can do.
 
     It reads the API server itself, as the operator does before each power command. It changes nothing.
+    Of a machine of Cluster API it shows what its manager last reported.
     """
     settings = read_settings({})
     with connected(kubeconfig, context, namespace) as (client, where, clock):
-        said = warning(client, [find_slot(client, slot, where)], where)
+        found = find_owned(client, slot, where)
+        if isinstance(found, ScheduledMachine):
+            Console(highlight=False).print(machine_explanation(found))
+            return
+        said = warning(client, [found], where)
         pulse = KubeletPulse(client, clock, settings.lease_silence)
         machines = Machines.listed(client.list(Node, where).items, client.list(CoreNode).items)
-        scope = LiveScopes(client, pulse, clock, settings.off_settle, machines).read(where, slot)
+        scope = LiveScopes(client, pulse, clock, settings.off_settle, machines).read(where, found.name)
         schedules = machines_of(client, scope.slot) if scope is not None else []
         hours, now = SlotHours(Readings()), clock.now()
         told, closed = hours.told(schedules, now), hours.closed(schedules, now)

@@ -67,6 +67,7 @@ def _ask(client: Client, machine: ScheduledMachine, reason: str) -> str:
         raise CommandError(away)
     marks = {
         names.ANNOTATION_RECLAIM_REQUESTED: "true",
+        names.ANNOTATION_RECLAIM_BY_HAND: "true",
         names.ANNOTATION_RECLAIM_REASON: reason or None,
         names.ANNOTATION_RECLAIM_REQUESTED_AT: None,  # The manager dates it, by the server's clock.
     }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -170,7 +171,7 @@ def assemble(manager: Manager, settings: Settings, options: AssemblyOptions) -> 
     _build_group_controller(manager, settings, options, engine)
     _build_schedule_controller(manager, settings, options, engine)
     if not options.watching:
-        _build_reclaim_controllers(manager, options, engine)
+        _build_reclaim_controllers(manager, settings, options, engine)
         _build_rehearsal_controller(manager, settings, options, engine)
 
 
@@ -246,8 +247,7 @@ class _Engine:
         live = LiveScopes(client, self.pulse, clock, settings.off_settle, machines, watching=watching)
         self.turns = BootTurns(manager.cache, client, options.namespace, self.claim_recorder, settings)
         devices = Devices(manager.cache.lister(Job), settings.device_pause)
-        image = options.jobs.driver_image
-        releaser = Releaser(live, self.jobs, self.locks, clearing, self.turns, devices, image)
+        releaser = Releaser(live, self.jobs, self.locks, clearing, self.turns, devices, options.jobs.driver_image)
         gate = ReadinessGate(
             client=client,
             claims=self.claim_recorder,
@@ -349,7 +349,7 @@ class _Engine:
 
         return stepped
 
-    def cluster_api(self) -> CapiBackend:
+    def cluster_api(self, settings: Settings) -> CapiBackend:
         """The backend of machines that are no slots."""
         return CapiBackend(
             client=self.client,
@@ -362,6 +362,7 @@ class _Engine:
             projection=self.projection,
             protection=self.protection,
             of_slot=self._heard_by_slot,
+            force_after=timedelta(seconds=settings.eject_force_after),
         )
 
     def _heard_by_slot(self, node: CoreNode) -> bool:
@@ -559,7 +560,7 @@ def _build_schedule_controller(manager: Manager, settings: Settings, options: As
         machines=engine.machines,
         readings=engine.readings,
         slots=slots,
-        others=engine.cluster_api() if options.cluster_api and not options.watching else AbsentBackend(),
+        others=engine.cluster_api(settings) if options.cluster_api and not options.watching else AbsentBackend(),
         original=OriginalController(manager.client),
     )
     to, namespace = engine.mappers, options.namespace
@@ -579,7 +580,7 @@ def _build_schedule_controller(manager: Manager, settings: Settings, options: As
         manager.clock.on_step(engine.waking_schedules(controller.enqueue))
 
 
-def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engine: _Engine) -> None:
+def _build_reclaim_controllers(manager: Manager, settings: Settings, options: AssemblyOptions, engine: _Engine) -> None:
     client, clock, recorder, namespace, to = (
         manager.client,
         manager.clock,
@@ -594,6 +595,8 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         drainer=engine.drainer,
         claims=engine.claim_recorder,
         flip=engine.flip,
+        volumes=Volumes(client),
+        force_after=timedelta(seconds=settings.eject_force_after),
         projection=engine.projection,
         protection=engine.protection,
     )
@@ -650,7 +653,7 @@ def _build_reclaim_controllers(manager: Manager, options: AssemblyOptions, engin
         slots=engine.slots,
         scopes=engine.scopes,
         projection=engine.projection,
-        without_slot=engine.mappers.machines_without_slot,
+        without_slot=partial(engine.machines.by_index, INDEX_MACHINE_NODE),
         protection=engine.protection,
     )
     (

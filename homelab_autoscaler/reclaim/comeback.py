@@ -10,7 +10,15 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ReclaimStatus
+from homelab_api.conditions import condition
+from homelab_api.fivespot.v1alpha1 import (
+    ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RETURN_NOW,
+    MachineCondition,
+    MachineReason,
+    ReclaimStatus,
+)
+from homelab_api.meta import Condition, format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
 from homelab_autoscaler.reclaim.flip import enabled_since
 
@@ -37,6 +45,35 @@ def recorded(machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledRe
         handled_at=now,
         returns=before.returns if before is not None and soon else 0,
     )
+
+
+def with_flip(machine: ScheduledMachine, taken: ReclaimStatus, reclaim_uid: str = "") -> ReclaimStatus:
+    """The record with `disabledGeneration`, from the first read that shows the mark of its request or NodeReclaim."""
+    mark = machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED)
+    if taken.disabled_generation is not None or mark not in {f"{taken.node_uid}/{taken.requested_at}", reclaim_uid}:
+        return taken
+    return taken.model_copy(update={"disabled_generation": machine.metadata.generation})
+
+
+def with_owner(machine: ScheduledMachine) -> bool:
+    """Whether a machine without a slot is on its way to its owner, or has not returned from there."""
+    taken = machine.status.reclaim
+    return taken is not None and (
+        taken.handled_at is None or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    )
+
+
+def held_by_hand(machine: ScheduledMachine) -> bool:
+    """Whether a person took a machine without a slot, and none has given it back."""
+    taken = machine.status.reclaim
+    by_hand = taken is not None and bool(taken.by_hand)
+    return by_hand and with_owner(machine) and ANNOTATION_RETURN_NOW not in machine.metadata.annotations
+
+
+def pause_told(until: datetime) -> Condition:
+    """`Scheduled` of a machine whose return waits."""
+    text = f"returns at {format_time(until)}: its owner had the machine a moment ago"
+    return condition(MachineCondition.SCHEDULED, False, MachineReason.RETURN_SPACED, text)
 
 
 def given_back(machine: ScheduledMachine) -> ReclaimStatus | None:
@@ -82,6 +119,7 @@ def begun(machine: ScheduledMachine, request: OwnerRequest, now: datetime) -> Re
         node_name=request.node,
         node_uid=request.node_uid,
         reason=request.reason,
+        by_hand=request.by_hand or None,
         requested_at=request.requested_at,
         returns=before.returns if before is not None and soon else 0,
     )

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -20,6 +19,8 @@ from homelab_api.v2alpha1 import Reason, ReclaimCondition, ReclaimSource
 from homelab_autoscaler.lifecycle.node_marks import reclaim_patch
 
 if TYPE_CHECKING:
+    from datetime import timedelta
+
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeReclaim
     from homelab_autoscaler.claim.recorder import ClaimRecorder
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.jobs import Jobs
     from homelab_autoscaler.lifecycle.node_marks import NodeMarks
     from homelab_autoscaler.lifecycle.scope import SlotScope
+    from homelab_autoscaler.lifecycle.volumes import Volumes
     from homelab_autoscaler.reclaim.flip import Flip
     from homelab_autoscaler.reclaim.projection import Projection
     from homelab_autoscaler.reclaim.protection import Protection
@@ -34,7 +36,6 @@ if TYPE_CHECKING:
 
 FOLLOWED: Final = 30.0
 """Seconds for which outcomes are waited for."""
-_FORCE_AFTER: Final = timedelta(seconds=10)
 _NAMED: Final = 5
 
 
@@ -56,6 +57,7 @@ class Ejection:
 
     Args:
         protection: tells the manager's own pod, which goes last.
+        force_after: how long a pod may outstay its end.
     """
 
     def __init__(
@@ -69,6 +71,8 @@ class Ejection:
         flip: Flip,
         projection: Projection,
         protection: Protection,
+        volumes: Volumes,
+        force_after: timedelta,
     ) -> None:
         self._clock = clock
         self._jobs = jobs
@@ -78,6 +82,8 @@ class Ejection:
         self._flip = flip
         self._projection = projection
         self._protection = protection
+        self._volumes = volumes
+        self._force_after = force_after
         self._lock = threading.Lock()
         self._begun: dict[str, float] = {}
 
@@ -105,6 +111,9 @@ class Ejection:
                 self._flip.off(machine, request, reason)
         running = self._jobs.stop_strays(scope.slot)
         late = self._late(reclaim.uid)
+        if scope.node is not None and (late or not left):
+            # A pod that moved cannot start while its volume is attached here. Asked last: it lists the whole cluster's.
+            left += [f"the VolumeAttachment of {volume}" for volume in self._volumes.leaving(scope.node)]
         return Cleared(
             over=late or not (running or left),
             conditions=(
@@ -129,7 +138,7 @@ class Ejection:
         if scope.node is None:
             return
         node, _ = self._marks.attempt(scope.node, reclaim_patch(scope.node, "NoExecute"))
-        self._drainer.eject(node, lambda pod: not recorded and self._protection.goes_last(pod), _FORCE_AFTER)
+        self._drainer.eject(node, lambda pod: not recorded and self._protection.goes_last(pod), self._force_after)
 
     def forget(self, reclaim: NodeReclaim) -> None:
         """The ejection is over."""
@@ -141,7 +150,7 @@ class Ejection:
             return []
         self._projection.bring(scope.node, ())
         node, _ = self._marks.attempt(scope.node, reclaim_patch(scope.node, "NoSchedule"))
-        return self._drainer.eject(node, self._protection.goes_last, _FORCE_AFTER)
+        return self._drainer.eject(node, self._protection.goes_last, self._force_after)
 
     def _late(self, uid: str) -> bool:
         """Whether the outcomes were followed for long enough; by this process, so that a new leader tries as well."""

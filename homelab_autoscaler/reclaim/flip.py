@@ -10,7 +10,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1alpha1 import (
+    ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RETURN_NOW,
+    MachineReason,
+    ScheduledMachine,
+)
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -40,7 +45,7 @@ class Flip:
         body = {
             "metadata": {
                 "resourceVersion": machine.metadata.resource_version,
-                "annotations": {ANNOTATION_RECLAIM_DISABLED: request},
+                "annotations": {ANNOTATION_RECLAIM_DISABLED: request, **_spent(machine)},
             },
             "spec": {"schedule": {"enabled": False}},
         }
@@ -53,9 +58,14 @@ class Flip:
 
     def over(self, machine: ScheduledMachine) -> None:
         """The machine has returned: what switched its schedule off is over."""
-        body = {"metadata": {"uid": machine.uid, "annotations": {ANNOTATION_RECLAIM_DISABLED: None}}}
+        body = {"metadata": {"uid": machine.uid, "annotations": {ANNOTATION_RECLAIM_DISABLED: None, **_spent(machine)}}}
         with suppress(NotFoundError):
             self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
+
+
+def _spent(machine: ScheduledMachine) -> dict[str, None]:
+    """A wish to return counts once, and for no reclaim that comes after it."""
+    return {ANNOTATION_RETURN_NOW: None} if ANNOTATION_RETURN_NOW in machine.metadata.annotations else {}
 
 
 def enabled_since(machine: ScheduledMachine) -> bool:
@@ -65,5 +75,7 @@ def enabled_since(machine: ScheduledMachine) -> bool:
 
 def how_back(machine: ScheduledMachine) -> str:
     """The command that follows the schedule again."""
+    if machine.status.reclaim is not None and machine.status.reclaim.by_hand:
+        return f"homelab-autoscaler return sm/{machine.name} --namespace {machine.namespace}"
     patch = """'{"spec":{"schedule":{"enabled":true}}}'"""
     return f"kubectl patch -n {machine.namespace} scheduledmachine {machine.name} --type merge -p {patch}"

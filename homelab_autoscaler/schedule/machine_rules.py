@@ -43,7 +43,7 @@ _WRITE_KEY: Final = "write NAME or DOMAIN/NAME, like example.com/rack, with at m
 
 def machine_faults(spec: ScheduledMachineSpec, name: str) -> list[Fault]:
     """What cannot be used, but for the schedule and the durations; `name` is the object's, "" if it does not count."""
-    found = list(_pattern_faults(spec.kill_if_commands or ()))
+    found = list(pattern_faults(spec.kill_if_commands or ()))
     if len(name) > LONGEST_LABEL:
         fix = f"make a new one under a name of at most {LONGEST_LABEL} characters: it becomes the value of a label"
         found.append(Fault("metadata.name", name, fix, Blocks.CREATION, "is too long"))
@@ -54,9 +54,14 @@ def machine_faults(spec: ScheduledMachineSpec, name: str) -> list[Fault]:
 
 def machine_warnings(spec: ScheduledMachineSpec) -> list[str]:
     """What can be used and is probably not meant."""
+    return pattern_warnings(spec.kill_if_commands or ())
+
+
+def pattern_warnings(patterns: Sequence[str]) -> list[str]:
+    """Which of `killIfCommands` are likely to match too much."""
     return [
         f'spec.killIfCommands[{index}]: "{pattern}" is short and may match what nobody meant: write more of it'
-        for index, pattern in enumerate(spec.kill_if_commands or ())
+        for index, pattern in enumerate(patterns)
         if 0 < len(_parted(pattern)[1]) < SHORTEST_PATTERN
     ]
 
@@ -74,7 +79,8 @@ def is_key(text: str) -> bool:
     )
 
 
-def _pattern_faults(patterns: Sequence[str]) -> Iterator[Fault]:
+def pattern_faults(patterns: Sequence[str]) -> Iterator[Fault]:
+    """What cannot be used of `killIfCommands`, be it a schedule's or a slot's."""
     for index, pattern in enumerate(patterns):
         where, text = _parted(pattern)
         if len(pattern.encode(errors="replace")) > LONGEST_PATTERN:

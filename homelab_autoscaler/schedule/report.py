@@ -16,6 +16,7 @@ from homelab_api.fivespot.v1alpha1 import (
     MachineReason,
     ScheduledMachineStatus,
 )
+from homelab_autoscaler.reclaim.comeback import held_by_hand
 from homelab_autoscaler.reclaim.flip import how_back
 from homelab_autoscaler.schedule.law import Step
 from homelab_autoscaler.schedule.telling import local
@@ -67,8 +68,10 @@ def report(now_known: Situation, outcome: Outcome) -> Report:
     """The report of one pass, of what it knew and what came of it."""
     machine, time, seen, kept = now_known.machine, now_known.time, now_known.seen, now_known.kept
     phase = _phase(now_known, outcome)
-    scheduled = _scheduled(now_known)
     said = {entry.type: entry for entry in (*seen.conditions, *outcome.conditions)}
+    # Why an open window brings no machine its backend may know better; a closed one is reason enough.
+    of_backend = said.pop(MachineCondition.SCHEDULED, None)
+    scheduled = of_backend if of_backend is not None and time.open else _scheduled(now_known)
     ready = said.get(MachineCondition.MACHINE_READY)
     message = _message(phase, now_known, outcome, scheduled.message, ready.message if ready is not None else "")
     reason = _reason(phase, now_known, outcome)
@@ -182,6 +185,8 @@ def _ready(phase: MachinePhase, reason: MachineReason, ready: Condition | None, 
 
 def _message(phase: MachinePhase, now_known: Situation, outcome: Outcome, scheduled: str, machine: str) -> str:
     """Why it is in its phase, in one sentence."""
+    if phase is MachinePhase.DISABLED and held_by_hand(now_known.machine):
+        phase = MachinePhase.INACTIVE  # Told alike: the advice to enable the schedule would not bring it back.
     if outcome.failed or phase in _WHOLE:
         return outcome.failed or _WHOLE[phase]
     time, ends = now_known.time, now_known.kept.grace_ends_at

@@ -8,6 +8,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.pool_policy import never_ready, unknown_capacity
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.schedule.machine_rules import pattern_faults, pattern_warnings
 from homelab_autoscaler.webhook.refusal import refuse
 
 if TYPE_CHECKING:
@@ -54,6 +55,7 @@ class SlotAdmission:
             *self._node_name_causes(slot, before),
             *self._taint_causes(slot, before),
             *self._pod_causes(slot, before),
+            *self._pattern_causes(slot, before),
         ]
         warnings = list(self._warnings(slot))
         if causes:
@@ -104,7 +106,13 @@ class SlotAdmission:
             if (path, text) not in known:
                 yield FieldCause(path, f"Forbidden: {text}", "FieldValueForbidden")
 
+    def _pattern_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
+        for fault in pattern_faults(slot.spec.kill_if_commands):
+            if before is None or fault.value not in before.spec.kill_if_commands:
+                yield FieldCause(fault.field, f"Invalid value: {fault.text}", "FieldValueInvalid")
+
     def _warnings(self, slot: Node) -> Iterable[str]:
+        yield from pattern_warnings(slot.spec.kill_if_commands)
         if not slot.group:
             yield 'label "infra.homecluster.dev/group" is not set: the slot belongs to no pool until it is'
         elif self._group_of(slot.namespace, slot.group) is None:

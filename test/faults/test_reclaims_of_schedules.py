@@ -4,7 +4,7 @@ import pytest
 from virtual.locks import lock
 
 from homelab_api import names
-from homelab_api.core import CoreNode
+from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
@@ -123,3 +123,36 @@ def test_a_request_on_one_machine_takes_no_other(workstation):
     assert cluster.get(NodeReclaim, "other") is None
     assert cluster.phase(theirs) == "ready"
     assert not cluster.node("other").spec.unschedulable
+
+
+def test_a_return_that_waits_says_so(workstation):
+    cluster = workstation
+    scheduled(cluster)
+    asked = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}})
+    for _ in range(2):
+        cluster.client.patch(CoreNode, "node-m", None, asked)
+        cluster.run(10)
+        assert cluster.sm().status.reclaim.disabled_generation == cluster.sm().metadata.generation
+        cluster.schedule(schedule={"enabled": True})
+        cluster.run(20)
+    assert [one.reason for one in cluster.sm().status.conditions if one.type == "Scheduled"] == ["ReturnSpaced"]
+
+
+def test_the_window_of_a_schedule_that_does_not_have_the_slot_takes_the_machine_from_nobody(workstation):
+    cluster = workstation
+    cluster.schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
+    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.until("theirs", lambda: held(cluster), within=300)
+    cluster.schedule("younger", schedule=OPEN)
+    cluster.run(30)
+    assert held(cluster)
+    assert "MachineReturned" not in cluster.reasons()
+
+
+def test_a_stored_pattern_that_admission_would_refuse_reaches_no_agent(cluster):
+    cluster.namespace(names.AGENT_NAMESPACE)
+    cluster.machine(slot={"killIfCommands": ["argv: ", "steam"]})
+    cluster.ready()
+    told = cluster.get(ConfigMap, "reclaim-agent-node-m", names.AGENT_NAMESPACE)
+    assert 'match_argv_substrings = ["steam"]' in told.data["reclaim.toml"]
+    assert "InvalidSpec" in cluster.reasons("m")

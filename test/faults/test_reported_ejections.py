@@ -47,6 +47,8 @@ def test_nobody_is_told_that_a_machine_is_off_which_was_cleared_and_runs_on(clus
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": volume}, None)
     take(cluster)
     cluster.until("held", lambda: held(cluster), within=60)
+    (said,) = (one for one in cluster.get(NodeReclaim, "m").status.conditions if one.type == "PodsGone")
+    assert (said.status, said.message) == ("False", "still there: the VolumeAttachment of pvc-1")
     cluster.run(1800)
     assert cluster.get(VolumeAttachment, "csi-1", None) is not None, "its kubelet detaches, and nobody else"
     assert OUT_OF_SERVICE not in [taint.key for taint in cluster.node().spec.taints]
@@ -94,3 +96,14 @@ def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_s
         cluster.run(1)
     cluster.until("ready", lambda: cluster.phase(second) == "ready", within=60)
     assert not cluster.node().spec.unschedulable
+
+
+def test_how_long_a_pod_may_outstay_its_end_is_a_setting(cluster):
+    cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})
+    cluster.restart()
+    cluster.machine(slot={"killIfCommands": ["steam"]})
+    cluster.ready()
+    cluster.pod("database")
+    cluster.in_loop(lambda: cluster.at("m").crash())
+    take(cluster)
+    cluster.until("gone", lambda: cluster.get(Pod, "database") is None, within=6)

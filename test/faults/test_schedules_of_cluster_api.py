@@ -1,75 +1,28 @@
 """Machines of Cluster API under the whole manager, assembled as `--cluster-api` has it. Virtual time."""
 
 import itertools
+from contextlib import nullcontext
 from dataclasses import replace
 
 import orjson
 import pytest
-from scheduled.world import body_for, cluster_for
-from virtual.cluster import Cluster, at_once
+from scheduled.site import Site
+from scheduled.world import body_for
 from virtual.operator import Died
 from virtual.strikes import Strike
 
 from homelab_api import names
-from homelab_api.core import ConfigMap, CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.core import CoreNode, Pod
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.cli import explain as cli_explain
+from homelab_autoscaler.cli import give_back as cli_return
 from homelab_autoscaler.cli import reclaim as cli_reclaim
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.runtime.errors import TransportError
-from homelab_simulation.clusterapi import ClusterApi
-from kube_sandbox import resources
-from kube_sandbox.client import unless_gone
 
 pytestmark = pytest.mark.faults
-
-
-class Site(Cluster):
-    """With Cluster API and the ScheduledMachine `web`, whose node has the same name."""
-
-    def __init__(self):
-        capi = ClusterApi("v1beta2")
-        super().__init__(companions=(capi,))
-        self.kinds = capi.kinds
-        self.assembly = replace(self.assembly, cluster_api=True)
-
-    def declare(self, *, nodes_stay=False, **spec):
-        self.namespace(names.AGENT_NAMESPACE)
-        self._admin(
-            "create", self.kinds.cluster, cluster_for(self.kinds) | ({"spec": {"paused": False}} if nodes_stay else {})
-        )
-        body = body_for("web", "v1beta2", {"bootSeconds": 1, "stopSeconds": 1}, killIfCommands=["java"], **spec)
-        self.client.create_json(ScheduledMachine, body, "lab")
-
-    def serve(self, **how):
-        self.declare(**how)
-        self.until("it serves", self.serves, within=120)
-
-    def serves(self):
-        return self.condition(self.sm("web"), "Ready") is not None and not self.web.spec.unschedulable
-
-    def mark(self, **metadata):
-        self.client.patch(CoreNode, "web", None, MergePatch({"metadata": metadata}))
-
-    def ask(self):
-        self.mark(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})
-
-    def take(self):
-        self.ask()
-        self.until("its owner's", lambda: self.sm("web").status.phase == "Disabled", within=120)
-
-    @property
-    def web(self):
-        return self.get(CoreNode, "web", None)
-
-    def parts(self):
-        local, kinds = self.plane.server.local(), (self.kinds.machine, self.kinds.bootstrap, self.kinds.chassis)
-        return [kind for kind in kinds if at_once(unless_gone(local.get(resources.path(kind, "lab", "web"))))]
-
-    def watched(self):
-        labelled = self.web is not None and names.LABEL_RECLAIM_AGENT in self.web.metadata.labels
-        return labelled or self.get(ConfigMap, "reclaim-agent-web", names.AGENT_NAMESPACE) is not None
 
 
 @pytest.fixture
@@ -126,7 +79,7 @@ def test_a_node_that_outlives_a_reclaim_is_closed_until_its_schedule_returns_or_
 def test_the_agent_leaves_a_node_that_outlives_its_schedule(site):
     site.serve(nodes_stay=True)
     assert site.watched()
-    site.schedule("web", killSwitch=True)  # no drain, and so no write to the node that would wake anybody
+    site.schedule("web", killSwitch=True)
     site.client.delete(ScheduledMachine, "web", "lab")
     site.until("no trace", lambda: site.sm("web") is None and not site.watched(), within=60)
 
@@ -171,6 +124,103 @@ def test_the_kill_switch_ends_the_drain_of_a_schedule_that_is_deleted(site):
     assert not site.get(Pod, "kept").marked
     site.schedule("web", killSwitch=True)
     site.until("gone", lambda: site.sm("web") is None, within=40)
+
+
+def test_the_kill_switch_closes_a_node_that_outlives_its_machine(site):
+    site.serve(nodes_stay=True)
+    site.schedule("web", killSwitch=True)
+    site.until("gone", lambda: not site.parts(), within=60)
+    assert site.web.spec.unschedulable
+    site.schedule("web", killSwitch=False)
+    site.until("back", site.serves, within=60)
+
+
+def scheduled(site):
+    return next((one.status, one.reason) for one in site.sm("web").status.conditions if one.type == "Scheduled")
+
+
+def by_command(site):
+    cli_return._follow_again(site.client, [site.sm("web")])
+
+
+def by_annotation(site):
+    site.client.patch(
+        ScheduledMachine, "web", "lab", MergePatch({"metadata": {"annotations": {ANNOTATION_RETURN_NOW: "true"}}})
+    )
+
+
+@pytest.mark.parametrize("give_back", [by_command, by_annotation])
+def test_git_gives_nothing_back_that_a_hand_took(site, give_back):
+    site.serve(nodes_stay=True)
+    by_annotation(site)  # said too early: it is not about this reclaim
+    cli_reclaim._ask(site.client, site.sm("web"), "a game")
+    for _ in range(3):
+        site.run(30)
+        site.schedule("web", schedule={"enabled": True})
+    assert (site.parts(), site.watched(), scheduled(site)) == ([], False, ("False", "HeldByHand"))
+    give_back(site)
+    site.until("back", lambda: site.serves() and site.watched(), within=30)
+    site.take()
+    assert not site.sm("web").status.reclaim.by_hand
+
+
+def test_a_return_that_waits_says_so_and_a_person_can_end_the_wait(site):
+    site.serve()
+    for _ in range(2):
+        site.until("it serves", site.serves, within=60)
+        site.take()
+        assert site.sm("web").status.reclaim.disabled_generation == site.sm("web").metadata.generation
+        site.schedule("web", schedule={"enabled": True})
+    site.run(5)
+    assert scheduled(site) == ("False", "ReturnSpaced")
+    by_annotation(site)
+    site.until("back", site.serves, within=20)
+    assert site.sm("web").status.reclaim.returns == 0
+    assert not site.sm("web").metadata.annotations
+
+
+def test_a_return_while_the_machine_is_cleared_is_not_undone(site):
+    site.serve()
+    site.ask()
+    site.run(0.5)
+    assert site.sm("web").status.phase == "EmergencyRemove"
+    assert not site.sm("web").spec.schedule.enabled
+    by_command(site)
+    site.until("back", site.serves, within=60)
+
+
+def test_patterns_without_an_agent_are_told(site):
+    site.serve(agents=False)
+    assert "AgentNotInstalled" in site.reasons("web")
+
+
+def test_who_opts_out_between_windows_is_rid_of_the_agent_at_once(site):
+    site.serve(nodes_stay=True)
+    site.schedule("web", schedule={"hoursOfDay": ["3"]})
+    site.until("gone", lambda: site.sm("web").status.phase == "Inactive", within=60)
+    assert site.watched()
+    site.schedule("web", killIfCommands=None)
+    site.until("no trace", lambda: not site.watched(), within=2)
+
+
+def test_explain_says_why_the_machine_is_out_and_how_it_comes_back(site, monkeypatch, capsys):
+    monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((site.client, "lab", site.clock)))
+
+    def explained():
+        cli_explain.explain("sm/web")
+        return " ".join(capsys.readouterr().out.split())
+
+    site.kill()
+    site.declare()
+    assert "no manager has ever looked" in explained()
+    site.start()
+    site.until("it serves", site.serves)
+    assert "node web serves" in explained()
+    cli_reclaim._ask(site.client, site.sm("web"), "a [/game]")
+    site.run(30)
+    for words in ("held by hand, since 2026", "a [/game]", "you can homelab-autoscaler return sm/web"):
+        assert words in explained()
+    assert "enabled to true" not in explained()
 
 
 class Harassed:

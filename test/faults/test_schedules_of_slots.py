@@ -5,10 +5,10 @@ from datetime import timedelta
 from itertools import pairwise
 
 import pytest
-from virtual.cluster import Cluster
+from virtual.cluster import Cluster, at_once
 from virtual.strikes import Strike
 
-from homelab_api.core import Lease
+from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
@@ -609,3 +609,29 @@ def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(
     cluster.clock_at("09:20")
     cluster.run(2)
     assert not live(cluster)
+
+
+def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
+    cluster = serving
+    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.until("gone", lambda: cluster.sm() is None, within=30)
+    assert not any(claim.wants_machine for claim in cluster.claims())
+
+
+def test_a_window_that_is_edited_while_the_machine_serves_ends_when_it_says_now(serving):
+    cluster = serving
+    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
+    cluster.clock_at("09:21")
+    assert phase(cluster) == "Active"
+    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:22"}]})
+    cluster.until("it leaves", lambda: phase(cluster) == "ShuttingDown", within=63)
+    assert cluster.commands() == ["on"]
+
+
+def test_no_schedule_switches_a_protected_machine_off(serving):
+    cluster = serving
+    role = {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}}
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
+    cluster.schedule(killSwitch=True)
+    cluster.run(180)
+    assert (cluster.commands(), cluster.power()) == (["on"], "up")

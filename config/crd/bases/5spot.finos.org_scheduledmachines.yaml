@@ -478,12 +478,16 @@ spec:
                     description: 'The instant that the request stated: text, compared for equality only.'
                     type: string
                     maxLength: 316
+                  byHand:
+                    description: 'A person took this machine of Cluster API: enabling the schedule does not bring
+                      it back.'
+                    type: boolean
                   handledAt:
                     description: When it was done.
                     type: string
                     format: date-time
                   disabledGeneration:
-                    description: The generation in which the schedule was switched off for it.
+                    description: The first generation that was seen after the schedule was switched off for it.
                     type: integer
                     format: int64
                   returnedAt:

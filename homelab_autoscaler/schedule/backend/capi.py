@@ -12,12 +12,10 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import condition
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
-from homelab_api.meta import format_time
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RETURN_NOW
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import power
-from homelab_autoscaler.reclaim.comeback import counted, given_back, spaced
+from homelab_autoscaler.reclaim.comeback import counted, given_back, held_by_hand, pause_told, spaced
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.base import Outcome, Seen
 from homelab_autoscaler.schedule.backend.capi_adopt import adopt
@@ -65,6 +63,7 @@ class CapiBackend:
         node: the node of a name, from a cache that keeps its metadata and spec whole.
         drain_timeout: how long the pods of a ScheduledMachine may take to leave.
         of_slot: whether a slot holds the node for its owner, or sees to its agent and its requests.
+        force_after: how long an ejected pod may outstay its end.
     """
 
     def __init__(
@@ -80,6 +79,7 @@ class CapiBackend:
         projection: Projection,
         protection: Protection,
         of_slot: Callable[[CoreNode], bool],
+        force_after: timedelta,
     ) -> None:
         self._client = client
         self._marks = marks
@@ -100,6 +100,7 @@ class CapiBackend:
             projection=projection,
             protection=protection,
             of_slot=of_slot,
+            force_after=force_after,
         )
 
     def look(self, machine: ScheduledMachine, now: datetime) -> CapiSeen:
@@ -115,6 +116,7 @@ class CapiBackend:
             child=bool(found.ours),
             going=_going(machine, found),
             serving=body is not None and not body.marked and bool(found.node_name),
+            held=held_by_hand(machine),
             request=self._reclaim.asked(machine, found.node),
             asked_at=body.metadata.creation_timestamp if body is not None else None,
             refs=refs_of(machine, found),
@@ -124,11 +126,12 @@ class CapiBackend:
 
     def create(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
         """See Backend. After a reclaim a machine returns later each time: the program that took it may still run."""
+        if ANNOTATION_RETURN_NOW in machine.metadata.annotations:
+            self._flip.over(machine)  # From here on it is a return by the command.
+            return Outcome(done=False, again_at=now)
         until = spaced(machine)
         if until is not None and now < until:
-            text = f"its owner had the machine a moment ago: it returns at {format_time(until)}"
-            said = condition(MachineCondition.MACHINE_READY, False, MachineReason.RETURN_SPACED, text)
-            return Outcome(done=False, again_at=until, conditions=(said,))
+            return Outcome(done=False, again_at=until, conditions=(pause_told(until),))
         if until is not None and machine.status.reclaim is not None:
             returning = counted(machine.status.reclaim, now)
             if returning is None:  # Counted: what says that a return is due may go.

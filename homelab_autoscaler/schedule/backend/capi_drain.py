@@ -46,10 +46,12 @@ class NodeDrain:
             ApiError: the pods cannot be listed.
         """
         until = ending.drain_since + ending.drain_timeout
-        if now >= until:
+        if now >= until and closed(node):
             return None
         since = ending.drain_since
         node, refusal = self._marks.attempt(node, marked_patch(node, machine, drain_patch(node, since)))
+        if now >= until:
+            return None  # Closed even without a drain: the node may outlive its Machine, and would take pods.
         if not closed(node):
             # What is evicted from an open node comes back to it.
             why = refusal.message if refusal else "its cordon did not hold"

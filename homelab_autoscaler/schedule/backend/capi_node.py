@@ -27,6 +27,13 @@ def marked_patch(node: CoreNode, machine: ScheduledMachine, patch: JsonObject) -
     return {**patch, "metadata": {**metadata, "annotations": annotations}}
 
 
+def signed_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObject:
+    """Say no more than whose node it is; {} if it says so."""
+    if node.metadata.annotations.get(ANNOTATION_MACHINE_UID) == machine.uid:
+        return {}
+    return {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: machine.uid}}}
+
+
 def unmarked_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObject:
     """Take every mark of the ScheduledMachine off; {} if the node carries none."""
     if node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != machine.uid:

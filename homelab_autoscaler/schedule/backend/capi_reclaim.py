@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.owner_request import OwnerRequest, request_of
 from homelab_autoscaler.lifecycle.node_marks import reclaim_patch
-from homelab_autoscaler.reclaim.comeback import begun
+from homelab_autoscaler.reclaim.comeback import begun, with_flip
 from homelab_autoscaler.reclaim.on_node import clear_request, date_request
 from homelab_autoscaler.schedule.backend.base import End, Ending, Outcome
 from homelab_autoscaler.schedule.backend.capi_node import marked_patch
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi_find import Found
     from homelab_autoscaler.schedule.backend.capi_remove import Removal
-
-_FORCE_AFTER: Final = timedelta(seconds=10)
 
 
 def _asked_of(machine: ScheduledMachine, node: CoreNode | None) -> OwnerRequest | None:
@@ -65,6 +63,7 @@ class MachineReclaim:
         projection: Projection,
         protection: Protection,
         of_slot: Callable[[CoreNode], bool],
+        force_after: timedelta,
     ) -> None:
         self._client = client
         self._marks = marks
@@ -74,6 +73,7 @@ class MachineReclaim:
         self._projection = projection
         self._protection = protection
         self._of_slot = of_slot
+        self._force_after = force_after
 
     def asked(self, machine: ScheduledMachine, node: CoreNode | None) -> OwnerRequest | None:
         """What is to be carried out here: nothing new that a slot follows, or that is refused."""
@@ -92,25 +92,25 @@ class MachineReclaim:
             self._projection.bring(node, ())
             patch = marked_patch(node, machine, reclaim_patch(node, "NoSchedule"))
             node, _ = self._marks.attempt(node, patch)
-            self._drainer.eject(node, self._protection.goes_last, _FORCE_AFTER)
-        self._flip.off(machine, asked.identity, asked.reason)
+            self._drainer.eject(node, self._protection.goes_last, self._force_after)
+            if found.node is not None and found.node.uid == node.uid:
+                found = replace(found, node=node)  # The removal is to see that it is closed.
+        assert machine.status.reclaim is not None
+        taken = with_flip(machine, machine.status.reclaim)
+        if taken.disabled_generation is None:  # Else a missing mark says that a person gave the machine back meanwhile.
+            self._flip.off(machine, asked.identity, asked.reason)
         ended = self._removal.step(machine, found, Ending(End.KILL_SWITCH, now, timedelta()), now)
         if node is not None and node.name == self._protection.own_node:
             # All is sent that the owner waits for; the next leader sees to the rest.
-            self._drainer.eject(node, lambda _: False, _FORCE_AFTER)
+            self._drainer.eject(node, lambda _: False, self._force_after)
         if not ended.done:
-            return replace(ended, failed="")
+            return replace(ended, failed="", reclaim=taken)
         if node is not None:
             clear_request(self._client, node)
-        assert machine.status.reclaim is not None
-        return Outcome(reclaim=machine.status.reclaim.model_copy(update={"handled_at": now}))
+        return Outcome(reclaim=taken.model_copy(update={"handled_at": now}))
 
     def tend(self, machine: ScheduledMachine, node: CoreNode) -> None:
-        """Keep the agent on a machine that serves and whose owner wants it there; an old request is taken off."""
+        """Take a request that was carried out off a machine that serves."""
         asked = request_of(node)
         if asked is not None and _is_handled(machine, asked):
             clear_request(self._client, node)
-        # Until the status names the node, the controller of agents takes it for nobody's, and would undo this.
-        known = machine.status.node_ref
-        if known is not None and known.name == node.name and not self._of_slot(node):
-            self._projection.bring(node, () if self._protection.of(node) else machine.spec.kill_if_commands or ())

@@ -10,7 +10,7 @@ from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node_marks import freed_patch
 from homelab_autoscaler.phase import power
-from homelab_autoscaler.schedule.backend.capi_node import marked_patch
+from homelab_autoscaler.schedule.backend.capi_node import marked_patch, signed_patch
 from homelab_autoscaler.schedule.backend.node_taints import plan, recorded
 
 if TYPE_CHECKING:
@@ -39,6 +39,8 @@ class NodeService:
         # Its label comes only with its first claim.
         of_slot = of_slot or names.LABEL_NODE in node.metadata.labels
         node, refusal = self._marks.attempt(node, {} if of_slot else freed_patch(node))
+        if machine.spec.kill_if_commands:  # The controller of agents believes the node, and no status.
+            node, _ = self._marks.attempt(node, signed_patch(node, machine))
         if not machine.spec.node_taints and not recorded(node):
             return node, None
         if power(node) is not PowerState.ON:

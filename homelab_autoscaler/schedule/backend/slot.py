@@ -30,7 +30,7 @@ from homelab_autoscaler.claim.ends import end_reason
 from homelab_autoscaler.claim.owner_request import last_handled
 from homelab_autoscaler.lifecycle.node_marks import bars_scale_down, scale_down_patch
 from homelab_autoscaler.lifecycle.scopes import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
-from homelab_autoscaler.reclaim.comeback import counted, due_at, given_back, recorded
+from homelab_autoscaler.reclaim.comeback import counted, due_at, given_back, pause_told, recorded, with_flip
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import End, Ending, Outcome, Refs, Seen
 from homelab_autoscaler.schedule.of_slot import followed
@@ -168,6 +168,7 @@ class SlotBackend:
         """See Backend. A machine returns by itself where its schedule was enabled again; see `reclaim.comeback`.
 
         The return is counted first: it is the NodeReclaim that says that one is due, and it goes with it.
+        A schedule that the slot does not follow takes the machine from nobody.
         """
         del seen
         scope = self._scope(machine)
@@ -175,10 +176,10 @@ class SlotBackend:
         handled = last_handled(scope.slot) if scope is not None else None
         if scope is None or reclaim is None or handled is None or not scope.carried_out(reclaim) or reclaim.marked:
             return Outcome()
-        status = recorded(machine, reclaim, handled, now)
-        due = due_at(machine, reclaim, status, window=window)
+        status = with_flip(machine, recorded(machine, reclaim, handled, now), reclaim.uid)
+        due = due_at(machine, reclaim, status, window=window) if self._taken(machine) is None else None
         if due is None or now < due:
-            return Outcome(reclaim=status, again_at=due)
+            return Outcome(reclaim=status, again_at=due, conditions=(pause_told(due),) if due else ())
         returning = counted(status, now)
         if returning is not None:
             return Outcome(reclaim=returning, again_at=now)

@@ -135,7 +135,7 @@ def test_the_kill_switch_waits_for_no_pod(world):
     world.run(0)
     assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
     assert world.machine["metadata"]["deletionTimestamp"]
-    assert not world.node().spec.unschedulable
+    assert world.node().spec.unschedulable
     assert world.until("gone", lambda: not world.parts) < 60
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import orjson
@@ -58,6 +58,7 @@ def backend_for(client, clock, node):
         projection=Projection(client, "agents"),
         protection=Protection(),
         of_slot=lambda _: False,
+        force_after=timedelta(seconds=10),
     )
 
 

@@ -246,6 +246,14 @@ def test_a_machine_that_is_to_leave_its_cluster_needs_a_startup_that_rejoins_it(
     assert "rejoins a machine that is on" in said
 
 
+def test_patterns_of_a_slot_follow_the_rules_of_a_schedules(make):
+    slot = make.slot(spec={"killIfCommands": ["steam ", "sh"]})
+    said = slot_admission(make)(review(slot))
+    assert not said.allowed
+    assert '"sh" is short' in said.warnings[0]
+    assert slot_admission(make)(review(slot, "UPDATE", slot)).allowed
+
+
 def test_an_account_whose_token_is_not_mounted_is_a_warning(make):
     pod = {"image": "local", "serviceAccount": "power"}
     slot = make.slot(spec={"shutdownPodSpec": pod})

@@ -31,6 +31,8 @@ ANNOTATION_OUTSIDE_WINDOW: Final = f"{GROUP}/outside-window"
 """`true` on a claim made by hand: its machine is wanted though no window is open."""
 ANNOTATION_RECLAIM_DISABLED: Final = f"{GROUP}/reclaim-disabled"
 """On a ScheduledMachine: the request for which its schedule was switched off. Enabled beside this: enabled since."""
+ANNOTATION_RETURN_NOW: Final = f"{GROUP}/return-now"
+"""On a ScheduledMachine of Cluster API: a person gives the machine back, without a pause. Taken off when it is used."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a ScheduledMachine in deletion: its own uid lets it go though its machine's deletion is stuck."""
 ANNOTATION_APPLIED_TAINTS: Final = f"{GROUP}/applied-taints"
@@ -207,10 +209,12 @@ class ReclaimStatus(KubeModel):
     """Why, as it was asked for."""
     requested_at: Word = ""
     """The instant that the request stated: text, compared for equality only."""
+    by_hand: bool | None = None
+    """A person took this machine of Cluster API: enabling the schedule does not bring it back."""
     handled_at: Time | None = None
     """When it was done."""
     disabled_generation: int | None = None
-    """The generation in which the schedule was switched off for it."""
+    """The first generation that was seen after the schedule was switched off for it."""
     returned_at: Time | None = None
     """When its schedule took the machine back: from then on this return is among `returns`."""
     returns: int = 0
