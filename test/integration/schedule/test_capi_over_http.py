@@ -1,19 +1,31 @@
-"""The same backend with the true client, threads and time, on whatever control plane the session has."""
+"""Cluster API under a whole manager, with threads and true time, on whatever control plane the session has."""
 
+from contextlib import closing
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
-from scheduled.follower import Follower
-from scheduled.world import CRD, backend_for, body_for, cluster_for
+from lab.process import LabManager
+from lab.world import CRDS
+from scheduled.world import body_for, cluster_for
 
+from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock, load_config
+from homelab_autoscaler.runtime import Client, MergePatch, NotFoundError, SystemClock, load_config
+from homelab_autoscaler.settings import Settings
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox import resources
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
 pytestmark = pytest.mark.timeout(240)
+
+
+@pytest.fixture(autouse=True)
+def quick_looks(monkeypatch):
+    """No event tells of a Machine, and here the pause between two looks is true time."""
+    for module in ("capi", "capi_remove"):
+        monkeypatch.setattr(f"homelab_autoscaler.schedule.backend.{module}.POLL", timedelta(seconds=0.5))
 
 
 @pytest.fixture
@@ -25,7 +37,7 @@ def client(control_plane):
 
 def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(control_plane, namespace, client):
     """Its node is the cluster's own, so it has the namespace's name, which nobody else has."""
-    control_plane.install_crds(CRD)
+    control_plane.install_crds(CRDS)
     capi = ClusterApi("v1beta2")
 
     def node(name):
@@ -35,22 +47,38 @@ def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(con
             return None
 
     def gone():
-        follower.turn()
         return control_plane.client.request("GET", path).status == 404
 
     def serves():
-        follower.turn()
         status = client.get(ScheduledMachine, namespace, namespace).status
         return any(entry.reason == "MachineReady" for entry in status.conditions) and status
 
-    with control_plane.run_cluster(replace(QUICK_CLUSTER, nodes=(), companions=(capi,))):
+    def reaches(phase):
+        control_plane.eventually(
+            lambda: client.get(ScheduledMachine, namespace, namespace).status.phase == phase, phase
+        )
+
+    def schedule(**fields):
+        client.patch(ScheduledMachine, namespace, namespace, MergePatch({"spec": {"schedule": fields}}))
+
+    manager = LabManager(str(control_plane.kubeconfig), namespace, Settings(), cluster_api=True)
+    with control_plane.run_cluster(replace(QUICK_CLUSTER, nodes=(), companions=(capi,))), closing(manager.start()):
         cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **cluster_for(capi.kinds)}
         control_plane.client.create(resources.path(capi.kinds.cluster, namespace), cluster)
         client.create_json(ScheduledMachine, body_for(namespace, capi.kinds.version), namespace)
-        backend = backend_for(client, SystemClock(), node)
-        follower = Follower(client, SystemClock(), backend, namespace, namespace)
         status = control_plane.eventually(serves, "it serves")
         assert status.provider_id == node(namespace).spec.provider_id
+        asked = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}
+        client.patch(CoreNode, namespace, None, MergePatch(asked))
+        reaches("Disabled")
+        assert node(namespace) is None
+        schedule(enabled=True)
+        control_plane.eventually(serves, "it has returned")
+        schedule(exceptions=[{"from": "2000-01-01", "to": "2200-01-01"}])
+        reaches("Inactive")
+        assert node(namespace) is None
+        schedule(exceptions=None)
+        control_plane.eventually(serves, "its next window")
         path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{namespace}/scheduledmachines/{namespace}"
         control_plane.client.delete(path)
         control_plane.eventually(gone, "gone")
@@ -61,4 +89,4 @@ def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(con
             listed = control_plane.client.list("/apis/" + plural.format(f"namespaces/{namespace}"))
             assert listed["items"] == []
         assert node(namespace) is None
-    assert not follower.errors
+    assert manager.failure is None

@@ -21,6 +21,7 @@ from multiprocessing.util import Finalize
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from scheduled.stories import OF_CLUSTER_API
 from virtual.branches import Branches
 from virtual.telling import VirtualWorld
 
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from lab.run import Teller
 
 CHUNK = 48
-EVERY = (*STORIES, *DRIVEN, *SLEEPING, *SCHEDULED, *RECLAIMED)
+EVERY = (*STORIES, *DRIVEN, *SLEEPING, *SCHEDULED, *RECLAIMED, *OF_CLUSTER_API)
 _world: Teller | None = None
 
 

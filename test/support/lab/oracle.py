@@ -119,6 +119,11 @@ def outcome(record: Record, names: Names) -> Outcome:
     return Outcome({path: value for path, value in state.items() if not _masked(path)}, counts, ledger)
 
 
+def state_of(body: dict[str, object], prefix: str, names: Names) -> dict[str, object]:
+    """What is compared of one object; `prefix` is its kind and name, each with a blank behind it."""
+    return {path: value for path, value in _flat(body, prefix, names) if not _masked(path)}
+
+
 def _object(path: str) -> str:
     """Kind and name of the object that a path of the state is in."""
     return " ".join(path.split(" ", 2)[:2])

@@ -43,6 +43,7 @@ class LabManager:
         names: Names | None = None,
         armed: bool = True,
         lease: str = LEASE,
+        cluster_api: bool = False,
     ) -> None:
         options = ManagerOptions(
             config=load_config(kubeconfig),
@@ -62,7 +63,7 @@ class LabManager:
         self._index = PoolIndex()
         self._feed = Feed(self.manager.cache, self._index, namespace)
         self._offers = Pool(self._index, SystemClock(), settings, namespace)
-        assemble(self.manager, settings, AssemblyOptions(namespace=namespace))
+        assemble(self.manager, settings, AssemblyOptions(namespace=namespace, cluster_api=cluster_api))
         self.stop = StopSignal()
         self.failure: BaseException | None = None
         self._killed = threading.Event()

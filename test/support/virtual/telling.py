@@ -19,6 +19,8 @@ from lab.pool import Pool
 from lab.record import Command, Power, Record, change_of
 from lab.run import CANARY, Run
 from lab.stories import everything_is_over
+from scheduled.stories import MachineStory
+from scheduled.telling import tell_of_machine
 
 from homelab_api.core import Secret
 from homelab_autoscaler.provider.failure import CallError
@@ -179,6 +181,8 @@ class VirtualWorld:
         config = structlog.get_config()
         structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(50))
         try:
+            if isinstance(story, MachineStory):
+                return tell_of_machine(story, fault, at, choose)
             return self._tell(story, fault, at, choose, began)
         finally:
             structlog.configure(**config)
