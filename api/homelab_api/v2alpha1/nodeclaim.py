@@ -41,7 +41,8 @@ class NodeClaimSpec(KubeModel):
         Rule(
             "!has(self.expiresAt) || self.call == 'Manual'",
             "spec.expiresAt is for claims by hand (call Manual): whoever made this one ends it, leave expiresAt out",
-            "'spec.expiresAt \"' + string(self.expiresAt) + '\" is on a claim of call \"' + self.call + '\", which "
+            # Without the instant: a real server knows no bound for a time as text, and refuses the definition.
+            "'spec.expiresAt is on a claim of call \"' + self.call + '\", which "
             'whoever made it ends: leave it out, it is for call "Manual"\'',
             field_path=".expiresAt",
             reason="FieldValueForbidden",

@@ -148,8 +148,8 @@ spec:
             - rule: '!has(self.expiresAt) || self.call == ''Manual'''
               message: 'spec.expiresAt is for claims by hand (call Manual): whoever made this one ends it, leave
                 expiresAt out'
-              messageExpression: '''spec.expiresAt "'' + string(self.expiresAt) + ''" is on a claim of call "''
-                + self.call + ''", which whoever made it ends: leave it out, it is for call "Manual"'''
+              messageExpression: '''spec.expiresAt is on a claim of call "'' + self.call + ''", which whoever made
+                it ends: leave it out, it is for call "Manual"'''
               fieldPath: .expiresAt
               reason: FieldValueForbidden
           status:
