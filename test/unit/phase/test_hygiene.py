@@ -110,10 +110,10 @@ PERMITTED_REPORTS = {
     },
     "schedule/backend/capi_reclaim.py": {
         "reclaim": "what was begun for the machine's owner: the node may be gone",
-        "node_ref": "whether the controller of agents knows whose the node is",
     },
     "controllers/mappers.py": {"node_ref": "a hint which node an event of a schedule wakes"},
     "reclaim/comeback.py": {"reclaim": "when the machine went to its owner, and how often it has returned lately"},
+    "reclaim/flip.py": {"reclaim": "only to tell people which command brings the machine back"},
     "lifecycle/scopes.py": {"node_ref": "a hint whom an event of a node wakes; the Machine itself decides"},
     "schedule/backend/capi_find.py": {
         "bootstrap_ref": "a kind under which a part may stand, whatever the spec names by now",
