@@ -43,6 +43,15 @@ test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debi
 		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends $(SERVERS); } >/dev/null
 	@$(AS_ROOT) $(BIN)/python -m pytest -m partners test/integration/power
 
+# The embedded API server does not reckon what a validation rule costs, and a real one refuses a whole kind for it.
+REAL := $(abspath $(VENV))/control-plane
+
+.PHONY: test-kinds
+test-kinds: $(STAMP) ## Have a real kube-apiserver judge our kinds (that of KUBEBUILDER_ASSETS, else needs micromamba)
+	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
+		micromamba create -q -y -p $(REAL) -c conda-forge --no-deps kubernetes-server=1.34.3 etcd=3.4.16
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest test/integration/api/test_crd_round_trip.py
+
 .PHONY: lint
 lint: $(STAMP) ## ruff (format and rules), mypy strict, layer contracts
 	@$(BIN)/ruff format --check .
