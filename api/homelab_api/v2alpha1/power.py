@@ -102,7 +102,7 @@ class PowerOn(Placement):
     rules: ClassVar[tuple[Rule, ...]] = (
         _exactly_one(STARTERS),
         Rule(
-            "!has(self.ssh) || self.ssh.otherHost",
+            "!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)",
             "a machine that is off runs no command: name the host that switches it, and say otherHost: true",
             field_path=".ssh",
         ),

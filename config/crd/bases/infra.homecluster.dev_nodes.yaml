@@ -1093,7 +1093,7 @@ spec:
                     - rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug),
                         has(self.mqtt), has(self.proxmox), has(self.snmp)].filter(one, one).size() == 1'
                       message: name exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp
-                    - rule: '!has(self.ssh) || self.ssh.otherHost'
+                    - rule: '!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)'
                       message: 'a machine that is off runs no command: name the host that switches it, and say otherHost:
                         true'
                       fieldPath: .ssh

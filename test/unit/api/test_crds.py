@@ -272,3 +272,24 @@ class Untyped(KubeModel):
 def test_a_field_that_cannot_be_said_stops_the_generator(model, says):
     with pytest.raises(SchemaError, match=f"{model.__name__}.field.*{says}"):
         object_schema(model)
+
+
+def unasked(schema):
+    """Fields that a rule reads though they may be absent, without asking whether they are there."""
+    for rule in (entry["rule"] for entry in schema.get("x-kubernetes-validations", ())):
+        for read in re.findall(r"(?<!has\()\bself((?:\.\w+\b(?!\())+)", rule):
+            at, path = schema, "self"
+            for name in read[1:].split("."):
+                field, path = at.get("properties", {}).get(name, {}), f"{path}.{name}"
+                there = name in at.get("required", ()) or "default" in field or path.startswith("self.metadata")
+                if not there and f"has({path})" not in rule:
+                    yield f"{path} in {rule}"
+                at = field
+    for inner in (*schema.get("properties", {}).values(), schema.get("items"), schema.get("additionalProperties")):
+        if isinstance(inner, dict):
+            yield from unasked(inner)
+
+
+def test_no_rule_breaks_over_a_field_that_was_left_out():
+    schemas = [version["schema"]["openAPIV3Schema"] for crd in definitions() for version in crd["spec"]["versions"]]
+    assert {found for schema in schemas for found in unasked(schema)} == set()
