@@ -183,7 +183,7 @@ def test_without_an_object_to_go_by_a_policy_may_let_everything_pass(api, namesp
 
 
 def test_a_binding_may_leave_the_parameters_out(api, enforced, config_maps):
-    enforced(**PARAMETERS, validations=[SAME_COLOUR])
+    enforced(paramKind={"apiVersion": "v1", "kind": "Secret"}, validations=[SAME_COLOUR])  # A third kind: see above.
     api.create(config_maps, colour("a", "red"))
 
 

@@ -111,8 +111,9 @@ class LabManager:
 
         Leases and Events do not count. On a busy machine a new leader may begin its first pass later than that.
         """
-        queues = [engine.queue for engine in self.manager._controllers.values()]
-        busy = any(len(queue) or queue.processing() for queue in queues)
+        engines = self.manager._controllers.values()
+        begun = all(engine._registrations and all(r.has_synced() for r in engine._registrations) for engine in engines)
+        busy = not begun or any(len(engine.queue) or engine.queue.processing() for engine in engines)
         leads = self.manager.leadership.is_leader()
         return leads and not busy and time.monotonic() - self.interposer.active_at > seconds
 

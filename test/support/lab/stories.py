@@ -153,6 +153,7 @@ def asleep(pool: Pool, machine: str) -> None:
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.until("no lock", lambda: not _locked(pool, machine))
     pool.until("its node is kept", lambda: pool.node(f"node-{machine}") is not None)
+    _until_collected(pool)
 
 
 def reach_the_gate(pool: Pool, machine: str) -> None:
@@ -250,6 +251,10 @@ def everything_is_over(pool: Pool, machine: str) -> None:
         return
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.until("no lock", lambda: not [key for key in pool.slot(machine).metadata.annotations if "/lock" in key])
+    _until_collected(pool)
+
+
+def _until_collected(pool: Pool) -> None:
     pool.until("no Job names an owner that is gone", lambda: _owners(pool) <= {claim.uid for claim in pool.claims()})
 
 
