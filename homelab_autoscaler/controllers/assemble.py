@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api import names
@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.claim.owner_request import has_owner
 from homelab_autoscaler.claim.recorder import ClaimRecorder
+from homelab_autoscaler.controllers.after_rush import AfterRush
 from homelab_autoscaler.controllers.agents import AgentReconciler
 from homelab_autoscaler.controllers.claim import ClaimReconciler
 from homelab_autoscaler.controllers.group import GroupReconciler
@@ -109,6 +110,7 @@ from homelab_autoscaler.schedule.of_slot import SlotHours
 from homelab_autoscaler.schedule.original import OriginalController
 from homelab_autoscaler.schedule.pace import Pace
 from homelab_autoscaler.schedule.reading import Readings
+from homelab_autoscaler.schedule.rush import Rush
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -320,6 +322,16 @@ class _Engine:
             clock=self.clock,
         )
 
+    @cached_property
+    def rush(self) -> Rush:
+        """Of the claims that schedules make."""
+        return Rush(self.clock)
+
+    def patient(self, inner: Reconciler, controller: str, place_of: Callable[[Request], Place]) -> AfterRush:
+        """`guarded`, for work that follows from a claim."""
+        rush = self.rush
+        return AfterRush(self.guarded(inner, controller, place_of), lambda request: rush.holds_back(place_of(request)))
+
     def place_of_claim(self, request: Request) -> Place:
         """The slot that a claim names."""
         claim = self.claims.get(request.name, request.namespace)
@@ -448,7 +460,7 @@ def _build_slot_controller(manager: Manager, settings: Settings, options: Assemb
         .watches(NodeReclaim, to.slot_of_reclaim, namespace=namespace, quick=True)
         .watches(Group, to.slots_of_group, namespace=namespace)
         .with_options(workers=options.workers)
-        .complete(engine.guarded(reconciler, "slot", slot_place))
+        .complete(engine.patient(reconciler, "slot", slot_place))
     )
 
 
@@ -493,7 +505,7 @@ def _build_claim_controller(manager: Manager, settings: Settings, options: Assem
         .watches(NodeReclaim, to.claims_of_reclaim, namespace=namespace, quick=True)
         .watches(Group, to.claims_of_group, predicate=annotations_changed, namespace=namespace)
         .with_options(workers=options.workers)
-        .complete(engine.guarded(reconciler, "claim", engine.place_of_claim))
+        .complete(engine.patient(reconciler, "claim", engine.place_of_claim))
     )
 
 
@@ -526,13 +538,14 @@ def _build_group_controller(manager: Manager, settings: Settings, options: Assem
         watching=options.watching,
     )
     to, namespace = engine.mappers, options.namespace
+    guarded = engine.guarded(reconciler, "group", lambda request: group_place(request.namespace, request.name))
     controller = (
         ControllerBuilder(manager, "group")
         .for_(Group, namespace=namespace)
         .watches(Node, to.group_of_slot, namespace=namespace, quick=True)
         .watches(NodeClaim, to.group_of_claim, namespace=namespace, quick=True)
         .watches(CoreNode, to.groups_of_node, quick=True)
-        .complete(engine.guarded(reconciler, "group", lambda request: group_place(request.namespace, request.name)))
+        .complete(AfterRush(guarded, lambda _: engine.rush.lasts()))
     )
     engine.refusals.on_change = engine.waking_groups(controller.enqueue)
 
@@ -547,6 +560,7 @@ def _build_schedule_controller(manager: Manager, settings: Settings, options: As
         machines=engine.machines,
         factory=ClaimFactory(manager.client, manager.clock, settings),
         pace=Pace(settings.start_spread),
+        rush=engine.rush,
         marks=engine.marks,
         at_work=engine.at_work,
         fault=lambda scope: problem(

@@ -104,7 +104,8 @@ class ScheduledMachineReconciler:
         if found.row.step is Step.REMOVE and (outcome.done or _abandoned(machine)):
             self._finalizers(machine, [entry for entry in machine.metadata.finalizers if entry != FINALIZER])
             return Result()
-        self._report(found, outcome)
+        if not outcome.tell_later:
+            self._report(found, outcome)
         return _next_pass(found, outcome)
 
     def _act(self, backend: Backend, found: Situation) -> Outcome:

@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.schedule.rush import FEW
 from homelab_autoscaler.settings import Settings
 
 pytestmark = pytest.mark.faults
@@ -635,3 +636,20 @@ def test_no_schedule_switches_a_protected_machine_off(serving):
     cluster.schedule(killSwitch=True)
     cluster.run(180)
     assert (cluster.commands(), cluster.power()) == (["on"], "up")
+
+
+def test_of_many_windows_that_open_at_once_all_claims_come_first_and_nobody_else_waits(cluster):
+    many = [f"w{number}" for number in range(FEW + 3)]
+    for name in many:
+        cluster.machine(name)
+        cluster.schedule(name, name, schedule={"windows": [{"from": "09:01", "to": "09:20"}]})
+    cluster.machine()
+    cluster.run(55)
+    cluster.until("claimed", lambda: len(cluster.claims()) == len(many), step=0.1)
+    by_hand = cluster.claim()
+    cluster.run(0.2)
+    assert cluster.phase(by_hand) == "booting"
+    assert len(cluster.jobs()) == FEW + 1
+    cluster.until("all boot", lambda: len(cluster.jobs()) == len(many) + 1, within=3)
+    assert {phase(cluster, name) for name in many} == {"Active"}
+    assert all(cluster.sm(name).status.last_scheduled_time for name in many)

@@ -107,6 +107,7 @@ class Outcome:
         reclaim: what is to be recorded of the machine's last reclaim; None to leave it as it is.
         failed: why the step cannot succeed before somebody mends something; "" if it can.
         reason: the word for that, if there is one of its own.
+        tell_later: nothing is reported now; the pass at `again_at` finds what was done.
     """
 
     done: bool = True
@@ -116,6 +117,7 @@ class Outcome:
     reclaim: ReclaimStatus | None = None
     failed: str = ""
     reason: MachineReason | None = None
+    tell_later: bool = False
 
 
 class Backend(Protocol):

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.reclaim.at_work import AtWork
     from homelab_autoscaler.runtime import Client, Clock, Lister
     from homelab_autoscaler.schedule.pace import Pace
+    from homelab_autoscaler.schedule.rush import Rush
     from homelab_autoscaler.settings import Settings
 
 _SOON: Final = timedelta(seconds=1)
@@ -85,6 +86,7 @@ class SlotBackend:
         machines: Lister[ScheduledMachine],
         factory: ClaimFactory,
         pace: Pace,
+        rush: Rush,
         marks: NodeMarks,
         at_work: AtWork,
         fault: Callable[[SlotScope], Condition | None],
@@ -97,6 +99,7 @@ class SlotBackend:
         self._machines = machines
         self._factory = factory
         self._pace = pace
+        self._rush = rush
         self._marks = marks
         self._at_work = at_work
         self._fault = fault
@@ -147,10 +150,13 @@ class SlotBackend:
             max_node_provision_time=scope.group.spec.max_node_provision_time if scope.group else None,
             annotations={ANNOTATION_MACHINE_UID: machine.uid},
         )
+        self._rush.claims(scope.key)
         try:
             claim = self._factory.create(scope.slot, request, read_at=read_at)
         except SlotUnavailableError as refusal:
             return _waiting(MachineReason.SLOT_BUSY, str(refusal), now + _SOON)
+        if self._rush.holds_back(scope.key):
+            return Outcome(tell_later=True, again_at=now + _SOON)
         return Outcome(refs=_refs(scope, claim), conditions=(_told(scope, claim),))
 
     def serve(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.semantics.resources import Resource
     from kube_sandbox.types import JsonObject
 
+_UNESCAPED = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 _CONTINUE_EXPIRED = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
     "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
@@ -59,6 +61,18 @@ class Selection:
     def everything(self) -> bool:
         """No selector at all."""
         return not self.labels and not self.fields
+
+    def among(self, states: list[Stored]) -> list[Stored]:
+        """Those of the namespace's objects that are in the selection."""
+        if self.everything:
+            return states
+        if self.resource.custom and self.resource.from_storage is None:
+            # Such a field is stored as it is compared: what lacks its value's letters need not be parsed.
+            for _, equal, value in self.fields.terms:
+                if equal and _UNESCAPED.fullmatch(value):
+                    letters = value.encode()
+                    states = [item for item in states if letters in item.raw]
+        return [item for item in states if self.matches(item)]
 
     def matches(self, stored: Stored) -> bool:
         """Whether an object is in the selection, its namespace included."""
@@ -146,7 +160,7 @@ class Reader:
         states, version, start = self._states(selection, options, at)
         if start is not None:
             states = [item for item in states if item.key >= start]
-        items = states if selection.everything else [item for item in states if selection.matches(item)]
+        items = selection.among(states)
         metadata: JsonObject = {"resourceVersion": str(version)}
         if options.limit and len(items) > options.limit:
             rest = len(items) - options.limit
