@@ -24,5 +24,5 @@ class AfterRush:
     def reconcile(self, request: Request) -> Result:
         """One pass, now or in a moment."""
         if self.held_back(request):
-            return Result(requeue_after=4 * PAUSE)
+            return Result(requeue_after=2 * PAUSE)
         return self.inner.reconcile(request)

@@ -3,8 +3,8 @@
 What follows from a claim costs several times what storing it does, and shares a process with it. Without this the last
 machine of a large fleet would be neither counted nor seen as wanted until most others had begun to boot.
 
-Guarantee: the first few claims, and every slot without a claim of this rush, wait for nothing; the others for a few
-seconds at most. It is counted in this process alone, and nothing is lost with it.
+Guarantee: the first few claims, and every slot without a claim of this rush, wait for nothing; the others for some
+fifteen seconds at most. It is counted in this process alone, and nothing is lost with it.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Clock
 
-FEW: Final = 16
-LONGEST: Final = 8.0
+FEW: Final = 8
+LONGEST: Final = 12.0
 """Seconds from its first claim after which a rush holds nothing back."""
-PAUSE: Final = 0.5
+PAUSE: Final = 1.0
 """Seconds without a claim that end it."""
 
 
