@@ -104,8 +104,9 @@ class ReclaimReconciler:
             return Result(requeue_after=_LOOK_AGAIN)  # It is about to become one of the agent's, which does more.
         node_uid, instant = _stands_for(scope, reclaim)
         found = self._ejection.step(scope, reclaim, f"{node_uid}/{instant}" if instant else reclaim.uid)
+        # Before the slot says that it is over: from then on no pass looks for these outcomes, and a crash loses them.
+        self._report(reclaim, ReclaimPhase.EJECTING, scope, found.conditions)
         if not found.over:
-            self._report(reclaim, ReclaimPhase.EJECTING, scope, found.conditions)
             return Result(requeue_after=_LOOK_AGAIN)
         self._ejection.keep(scope, recorded=False)
         since = instant or format_time(reclaim.metadata.creation_timestamp or scope.now)

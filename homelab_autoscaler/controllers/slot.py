@@ -221,7 +221,7 @@ class SlotReconciler:
             self._say_fault(scope, fault)
             this.conditions.append(fault)
         elif scope.held:
-            self._unlock_held(scope)
+            self._unlock_held(scope, this)
         elif not scope.extra_claims:
             scope = self._operate(scope, this, read_at)
         self._report(scope, this)
@@ -247,11 +247,11 @@ class SlotReconciler:
         self._report(scope, this)
         return this.result(self._settings.idle_resync)
 
-    def _unlock_held(self, scope: SlotScope) -> None:
+    def _unlock_held(self, scope: SlotScope, this: _Pass) -> None:
         """The machine went back to its owner in the middle of an operation: nobody else gives that one's lock back."""
         cleared = scope.reclaim is not None and scope.carried_out(scope.reclaim)
-        if cleared and not scope.unfinished():
-            self._locks.clear_stale(scope.slot)
+        if cleared and not scope.unfinished() and self._locks.clear_stale(scope.slot):
+            this.again(scope.now + timedelta(seconds=self._settings.drain_pass))  # It may have met a conflict.
 
     # --- the law ------------------------------------------------------------------------------------------------
 

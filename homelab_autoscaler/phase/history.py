@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import SlotPhase, SlotStatus, SlotTransition
+from homelab_api.v2alpha1 import PowerState, SlotPhase, SlotStatus, SlotTransition
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -52,7 +52,7 @@ def record(  # noqa: PLR0917 - the order of a sentence: this status became that 
 
     An activation is counted when a slot that was off or pending is booting, or ready already because nobody reported
     in between (a manager that was down): that is a boot of its machine, while a ready machine that is cordoned, or a
-    draining one that is wanted again, was never off.
+    draining one that is wanted again, was never off. One that its owner gave back while it was off boots as well.
 
     Args:
         status: the slot's status as it was read; the compare-and-set that guards it is the caller's.
@@ -81,7 +81,8 @@ def record(  # noqa: PLR0917 - the order of a sentence: this status became that 
         "recentTransitions": [row.to_json() for row in [*ring, entry][-limits.history_ring :]],
     }
     ledger = [instant for instant in status.recent_activations if instant > since]
-    if phase in _BOOTS_TO and status.phase in _BOOTS_FROM:
+    returned_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
+    if phase in _BOOTS_TO and (status.phase in _BOOTS_FROM or returned_off):
         ledger.append(at)
         fields["activationsTotal"] = status.activations_total + 1
     return fields | _ledger_fields(status, ledger[-limits.history_ledger :])

@@ -136,3 +136,19 @@ def test_a_schedule_whose_whole_manager_breaks_at_a_write_ends_where_a_clean_run
     chosen = of_schedules(clean)
     assert len(chosen) == 3
     assert failures(world, story, clean, chosen, at_once=3) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "fault", "write"),
+    [
+        ("taken_while_it_serves", Fault.KILL_AFTER, "last-reclaim"),  # Its pods were said to be leaving for ever.
+        ("taken_in_the_drain", Fault.CONFLICT, "lock-owner=None"),  # The drain's lock stayed.
+        ("held_by_its_owner", Fault.CONFLICT, "POST nodeclaims"),  # Only a boot that was held up was counted.
+    ],
+)
+def test_a_plan_that_found_a_fault_once_is_in_every_sample(name, fault, write):
+    world, story = VirtualWorld(), next(story for story in (*SCHEDULED, *RECLAIMED) if story.name == name)
+    clean = recorded(world, story, times=1)
+    chosen = [plan for plan in plans(clean, [fault], reports=False) if write in plan.place.write]
+    assert chosen
+    assert failures(world, story, clean, chosen, at_once=1) == []

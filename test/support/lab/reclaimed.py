@@ -27,7 +27,7 @@ def taken_before_the_boot(pool: Pool, machine: str) -> None:
     """The owner asks while another operation keeps the boot of a claim from beginning."""
     pool.lock_by_hand(machine)
     pool.claim(machine)
-    pool.until("the request is numbered", lambda: any(claim.status.attempt for claim in pool.claims()))
+    pool.until("the request waits", lambda: any(claim.condition("Locked") for claim in pool.claims()))
     Owner(pool, machine).ask()
     _until_it_is_theirs(pool, machine)
     pool.unlock_by_hand(machine)
@@ -136,7 +136,7 @@ def _is_asked_for(pool: Pool, claim: str) -> bool:
 
 
 def _makes_a_job(write: Write) -> bool:
-    return write.method == "POST" and write.path.partition("?")[0].endswith("/jobs")
+    return write.method == "POST" and write.path.partition("?")[0].endswith("/jobs") and "dryRun" not in write.path
 
 
 def _tells_of_a_reclaim(write: Write) -> bool:
