@@ -222,7 +222,14 @@ RECLAIMED: Final = (
     ),
     Story(taken_while_it_serves, before=_somebodys(boot), ends=_theirs),
     Story(taken_in_the_drain, before=_somebodys(boot), ends=_theirs),
-    Story(taken_before_it_went_off, before=_somebodys(boot), ends=_theirs, by_the_minute=True),
+    Story(
+        taken_before_it_went_off,
+        before=_somebodys(boot),
+        ends=_theirs,
+        by_the_minute=True,
+        # The Job is counted after it was made: a successor finds the machine held, and counts none that never ran.
+        benign=(r"claim .*status\.(lastShutdownAttemptAt|shutdownAttempts|shutdownJobName)",),
+    ),
     Story(returned, before=_somebodys(_taken_by_the_clock), ends=served),
     Story(returned_by_its_schedule, before=_somebodys(_taken_by_the_clock), ends=served),
     Story(returned_while_it_is_cleared, before=_somebodys(serves_by_the_clock), ends=served, by_the_minute=True),
