@@ -104,6 +104,7 @@ class _Builder:
         self._name = name
 
     def complete(self, reconciler):
+        reconciler = getattr(reconciler, "inner", reconciler)  # One slot makes no rush.
         self.made[self._name] = getattr(reconciler, "_inner", reconciler)
         return self
 
