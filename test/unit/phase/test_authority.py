@@ -118,6 +118,7 @@ MARKS = {
         "schedule/backend/capi_objects.py": "both, on the parts of a machine",
         "schedule/backend/capi_node.py": "both, on a node with marks of ours",
         "schedule/backend/capi_find.py": "reads it",
+        "controllers/agents.py": "reads it",
     },
     "fivespot.ANNOTATION_APPLIED_TAINTS": {
         "schedule/backend/node_taints.py": "both",
