@@ -66,7 +66,7 @@ TIMES = {
     "polling_written": Bar("polling: program starts -> node annotated", 270, "ms"),
     Step.HELD: Bar("node annotated -> held by a NodeReclaim", None, "ms"),
     Step.CORDONED: Bar("node annotated -> cordoned", None, "ms"),
-    Step.EJECTED: Bar(f"node annotated -> {PODS} pod deletes accepted", None, "ms"),
+    Step.EJECTED: Bar(f"node annotated -> {PODS} pod deletes accepted", 300, "ms"),
     Step.UNSCHEDULED: Bar("node annotated -> schedule off", None, "ms"),
     Step.CLEAR: Bar(f"node annotated -> {PODS} pods ended", None, "ms"),
 }

@@ -41,7 +41,10 @@ class _Kept:
         Raises:
             OSError: the process is gone; another one may have its number.
         """
-        return os.pread(self._comm, 64, 0), read_all(self._line)
+        line = read_all(self._line)
+        if not line and self.last and not self.last[1]:
+            return self.last  # a thread of the kernel, or a zombie: what those are called matters to nobody
+        return os.pread(self._comm, 64, 0), line
 
     def close(self) -> None:
         os.close(self._comm)
@@ -61,6 +64,8 @@ class ProcessTable:
         self._proc = proc
         self._most = _raised_limit() if most is None else most
         self._kept: dict[int, _Kept] = {}
+        self._listed: list[str] = []
+        self._present: set[int] = set()
 
     def changed(self) -> Iterator[Process]:
         """Each process that is new since the last look, or has another name or other arguments.
@@ -68,10 +73,12 @@ class ProcessTable:
         Raises:
             OSError: there is no /proc to look at.
         """
-        present = {int(name) for name in os.listdir(self._proc) if name.isdigit()}  # noqa: PTH208 - a Path for each costs
-        for pid in self._kept.keys() - present:
-            self._kept.pop(pid).close()
-        for pid in present:
+        listed = os.listdir(self._proc)  # noqa: PTH208 - a Path for each costs
+        if listed != self._listed:
+            self._listed, self._present = listed, {int(name) for name in listed if name.isdigit()}
+            for pid in self._kept.keys() - self._present:
+                self._kept.pop(pid).close()
+        for pid in self._present:
             kept = self._kept.get(pid)
             if kept is not None:
                 try:
