@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from installed.world import ROOT, kubectl
 from typer.testing import CliRunner
 
@@ -12,11 +13,19 @@ from homelab_api import names
 from homelab_autoscaler.cli.manifests import app
 from homelab_autoscaler.install.agent import ANNOTATIONS
 from homelab_autoscaler.install.roles import AGENT
+from kube_sandbox.testing.control_plane import control_plane as started
 
 KINDS = (
     "namespaces,clusterroles,clusterrolebindings,roles,rolebindings,"
     "validatingadmissionpolicies,validatingadmissionpolicybindings"
 )
+
+
+@pytest.fixture
+def control_plane():
+    """One of its own: the script goes through every node of a cluster, those of other tests too."""
+    with started() as plane:
+        yield plane
 
 
 def torn_down(kubeconfig, *flags):
@@ -32,8 +41,8 @@ def torn_down(kubeconfig, *flags):
     return done.stderr
 
 
-def test_the_teardown_leaves_no_trace_and_forgets_no_owner_unless_told(cluster, admin):
-    kubeconfig = str(cluster.kubeconfig)
+def test_the_teardown_leaves_no_trace_and_forgets_no_owner_unless_told(cluster):
+    admin, kubeconfig = cluster.client, str(cluster.kubeconfig)
     kubectl("apply", "-k", str(ROOT / "config" / "agent"), kubeconfig=kubeconfig)
     node = admin.list("/api/v1/nodes")["items"][0]["metadata"]["name"]
     config = {"metadata": {"name": f"reclaim-agent-{node}"}, "data": {"reclaim.toml": ""}}
