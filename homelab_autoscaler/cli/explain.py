@@ -24,10 +24,10 @@ from homelab_autoscaler.cli.explain_machine import machine_explanation
 from homelab_autoscaler.cli.hours import machines_of
 from homelab_autoscaler.cli.owned import HELP, find_owned
 from homelab_autoscaler.cli.settings_flags import read_settings
-from homelab_autoscaler.cli.snapshot import only_watched
 from homelab_autoscaler.cli.table import age
 from homelab_autoscaler.cli.unseen import warning
 from homelab_autoscaler.controllers import slot_checks
+from homelab_autoscaler.facts.snapshot import only_watched
 from homelab_autoscaler.lifecycle import words
 from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules, drain_since
 from homelab_autoscaler.lifecycle.lock import read_lock

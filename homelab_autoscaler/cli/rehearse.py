@@ -30,9 +30,9 @@ from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.hours import closed
 from homelab_autoscaler.cli.power_status import answers
 from homelab_autoscaler.cli.settings_flags import read_settings
-from homelab_autoscaler.cli.snapshot import only_watched
 from homelab_autoscaler.doctor.fit_to_rehearse import objections, serving
 from homelab_autoscaler.doctor.rehearsal import Step, advice, coming, going
+from homelab_autoscaler.facts.snapshot import only_watched
 from homelab_autoscaler.power.meter import Reading
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 

@@ -15,10 +15,10 @@ from homelab_autoscaler.claim.standstill import standstill
 from homelab_autoscaler.cli.app import single
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
 from homelab_autoscaler.cli.failure import UsageError
-from homelab_autoscaler.cli.snapshot import Snapshot, only_watched, take, take_what_is_left
 from homelab_autoscaler.cli.still_on import still_on_table
 from homelab_autoscaler.cli.table import pool_table
 from homelab_autoscaler.cli.unseen import warning
+from homelab_autoscaler.facts.snapshot import Snapshot, only_watched, take, take_what_is_left
 
 if TYPE_CHECKING:
     from datetime import datetime

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node, NodeClaim
-    from homelab_autoscaler.cli.snapshot import Snapshot
+    from homelab_autoscaler.facts.snapshot import Snapshot
 
 ON: Final = "on"
 MAYBE: Final = "maybe"

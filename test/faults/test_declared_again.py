@@ -6,8 +6,8 @@ from virtual.rest import at_rest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.cli.snapshot import take_what_is_left
 from homelab_autoscaler.cli.still_on import still_on
+from homelab_autoscaler.facts.snapshot import take_what_is_left
 from homelab_autoscaler.runtime import ApplyPatch, MergePatch
 from kube_sandbox import resources
 

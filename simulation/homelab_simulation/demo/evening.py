@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from rich.console import RenderableType
 
-    from homelab_autoscaler.cli.snapshot import Snapshot
+    from homelab_autoscaler.facts.snapshot import Snapshot
     from homelab_autoscaler.runtime import Client
     from homelab_simulation.demo.processes import Children
     from homelab_simulation.demo.screen import Screen

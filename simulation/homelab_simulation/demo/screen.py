@@ -10,15 +10,15 @@ from rich.live import Live
 from rich.padding import Padding
 from rich.text import Text
 
-from homelab_autoscaler.cli.snapshot import slot_views
 from homelab_autoscaler.cli.table import pool_table
+from homelab_autoscaler.facts.snapshot import slot_views
 
 if TYPE_CHECKING:
     from types import TracebackType
 
     from rich.console import Console, RenderableType
 
-    from homelab_autoscaler.cli.snapshot import SlotView, Snapshot
+    from homelab_autoscaler.facts.snapshot import SlotView, Snapshot
 
 _FEED = 14
 """Lines of the story that stay on the live screen."""

@@ -18,7 +18,7 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
 from homelab_autoscaler.cli.cluster import cluster_config
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition, Namespace
-from homelab_autoscaler.cli.snapshot import Snapshot, take
+from homelab_autoscaler.facts.snapshot import Snapshot, take
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings

@@ -10,8 +10,8 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.claim.standstill import Freeze
 from homelab_autoscaler.cli.explain import explanation
-from homelab_autoscaler.cli.snapshot import Snapshot
 from homelab_autoscaler.cli.status import overview
+from homelab_autoscaler.facts.snapshot import Snapshot
 
 
 def printed(what):

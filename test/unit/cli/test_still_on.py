@@ -4,8 +4,8 @@ import pytest
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.cli.snapshot import Snapshot
 from homelab_autoscaler.cli.still_on import still_on
+from homelab_autoscaler.facts.snapshot import Snapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})
 KEEPS_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"deleteNodeObjects": False}})
