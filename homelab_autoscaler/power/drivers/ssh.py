@@ -183,4 +183,9 @@ class _SilentError(ConnectError):
 async def _carried_out(
     connection: asyncssh.SSHClientConnection, command: str, patience: float | None
 ) -> asyncssh.SSHCompletedProcess:
-    return await connection.run(command, check=False, timeout=patience, stdin=asyncssh.DEVNULL)
+    try:
+        async with asyncio.timeout(_COMMAND):  # the library's own limit begins only when the command runs
+            process: asyncssh.SSHClientProcess[str] = await connection.create_process(command, stdin=asyncssh.DEVNULL)
+    except TimeoutError as error:
+        raise FailedError("the host let us log in, and did not say whether it took the command: look at it") from error
+    return await process.wait(check=False, timeout=patience)

@@ -7,6 +7,7 @@ Source: Talos' machine.proto and its documentation of endpoints and nodes.
 from __future__ import annotations
 
 import asyncio
+import socket
 import ssl
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
@@ -52,7 +53,9 @@ class TalosDriver(Driver):
         self._loop = asyncio.Runner()
 
     def read(self) -> Says:
-        """Whether the machine's API answers."""
+        """Whether the machine's API answers. One that still takes connections hangs, and is not silent."""
+        if not self._settings.endpoints and not self._there():
+            return Says.SILENT
         try:
             self._ask("Version", Empty())
         except _SilentError:
@@ -67,6 +70,14 @@ class TalosDriver(Driver):
         """End the loop."""
         self._loop.close()
 
+    def _there(self) -> bool:
+        """Whether its kernel answers, be it with a refusal."""
+        try:
+            socket.create_connection((self._settings.node, _PORT), _TIME).close()
+        except OSError as error:
+            return isinstance(error, ConnectionError)
+        return True
+
     def _ask(self, method: str, request: Message, *, command: bool = False) -> None:
         """Ask through the first endpoint that is there."""
         endpoints = self._settings.endpoints or [self._settings.node]
@@ -80,7 +91,7 @@ class TalosDriver(Driver):
                     raise ConnectError(f"none of {', '.join(endpoints)} answers: check endpoints") from error
                 if isinstance(error.__cause__, ConnectionRefusedError):
                     raise ConnectError(f"{endpoint} is there, and its Machine API is not") from error
-                raise _SilentError(f"{endpoint} does not answer") from error
+                raise ConnectError(f"the Machine API of {endpoint} does not answer: look at the machine") from error
             return
 
     async def _call(self, endpoint: str, method: str, request: Message, *, command: bool) -> None:
