@@ -37,11 +37,15 @@ test: $(STAMP) ## Run every test, in parallel
 SERVERS := curl ipmitool iproute2 iputils-ping mosquitto mosquitto-clients nftables openipmi openssh-server openssl procps snmp
 AS_ROOT := $(if $(filter-out 0,$(shell id -u)),sudo)
 
+TALOS := $(abspath $(VENV))/talos
+
 .PHONY: test-partners
-test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debian, which it installs (needs root)
+test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debian, which it installs (needs root, micromamba)
 	@dpkg -s $(SERVERS) >/dev/null 2>&1 || { $(AS_ROOT) apt-get update -qq && \
 		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends $(SERVERS); } >/dev/null
-	@$(AS_ROOT) $(BIN)/python -m pytest -m partners test/integration/power
+	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
+		micromamba create -q -y -p $(TALOS) -c conda-forge --no-deps talosctl=1.12.6
+	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m partners test/integration/power
 
 # The embedded API server does not reckon what a validation rule costs, and a real one refuses a whole kind for it.
 REAL := $(abspath $(VENV))/control-plane

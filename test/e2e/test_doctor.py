@@ -53,11 +53,14 @@ def test_the_commands_of_the_pages_on_power_work_and_leave_the_password_nowhere(
     password = "n0body-repeats-this"
     stand.apply({**pool.credentials(), "stringData": {"username": "demo", "password": password}})
     said = []
-    for page in ("try-it", "ends", "after-a-power-cut"):
-        for line in commands(f"power/{page}.md", "homelab-autoscaler"):
-            done = stand.cli(*shlex.split(line)[1:], check=False)
-            assert (done.returncode, done.stderr) == (int(" doctor" in line), ""), line  # No admission is installed.
-            said.append(done.stdout)
+    for line in (
+        *commands("power/try-it.md", "homelab-autoscaler"),
+        *commands("power/ends.md", "homelab-autoscaler"),
+        *commands("power/after-a-power-cut.md", "homelab-autoscaler"),
+    ):
+        done = stand.cli(*shlex.split(line)[1:], check=False)
+        assert (done.returncode, done.stderr) == (int(" doctor" in line), ""), line  # No admission is installed.
+        said.append(done.stdout)
     assert stand.commands("rack-2") == ["on", "off"]
     objects = stand.kubectl("get", "slots,groups,nodeclaims,jobs,pods,events", "-A", "-o", "json").stdout
     logs = [path.read_text() for path in stand.directory.rglob("*.log")]

@@ -1,12 +1,12 @@
-"""What docs/power has people type, and its recipes, with a device of the tests in the place of theirs.
+"""What docs/power has people type, and its recipes, with a device of the tests in the place of theirs."""
 
-Not run: `pveum` and `talosctl`, which exist only beside the systems that they belong to.
-"""
-
+import json
 import os
+import shlex
 import subprocess
 
 import pytest
+from installed.world import kubectl
 from pages import commands, manifest
 from partners.http import PASSWORD, FirstShelly, Redfish, Tasmota
 from partners.ipmi import IpmiBmc
@@ -14,6 +14,7 @@ from partners.mqtt import TOPIC, MqttPlug
 from partners.openssh import OpenSshMachine
 from partners.snmp import Pdu
 from partners.sushy import SushyBmc
+from partners.talos import TalosMachine
 
 from homelab_autoscaler.power.driver import Exit
 from homelab_autoscaler.power.order import Way
@@ -62,16 +63,33 @@ def test_snmp(tmp_path):
         assert "INTEGER: 2" in typed(*commands("power/snmp.md", "snmpget"), ours)
 
 
-def test_the_fingerprint_that_openssl_prints_is_the_one_that_a_slot_pins(desk, tmp_path):
+def test_talos(tmp_path, monkeypatch):
+    new, version = commands("power/talos.md", "talosctl")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("TALOSCONFIG", "admin.yaml")
+    with TalosMachine(tmp_path) as machine:
+        (tmp_path / "admin.yaml").write_text(machine.talosconfig())
+        typed(new, {})
+        assert "Server:" in typed(version, {"10.0.0.10": f"127.0.0.1:{machine.port}"})
+        assert machine.asked
+
+
+def test_the_fingerprint_that_openssl_prints_is_the_one_that_a_slot_pins(desk, tmp_path, control_plane):
     with SushyBmc(tmp_path) as bmc:
         here = f"127.0.0.1:{bmc.port}"
         printed = typed(*commands("power/redfish.md", "openssl"), {"10.0.0.21:443": here})
         assert typed(*commands("power/proxmox.md", "openssl"), {"10.0.0.11:8006": here}) == printed
         pin = printed.strip().partition("=")[2].replace(":", "")
         assert desk.switch(bmc, Way.ASK, caSecretName=None, certificateSha256=pin) is Exit.DONE, desk.said
-        ours = {"kubectl run try --rm -it --image=curlimages/curl --": "curl", "10.0.0.21": here}
-        ours["autoscaler"] = f"admin:{bmc.secrets['password']}"
-        assert "Members" in typed(*commands("power/redfish.md", "kubectl"), ours)
+        # No container runs here: kubectl makes the pod, and this host's curl gets its arguments.
+        (line,) = commands("power/redfish.md", "kubectl")
+        pod = kubectl(
+            *shlex.split(line.replace("--rm -it", "--dry-run=client -o json"))[1:],
+            kubeconfig=str(control_plane.kubeconfig),
+        ).stdout
+        (container,) = json.loads(pod)["spec"]["containers"]
+        ours = {"10.0.0.21": here, "autoscaler": f"admin:{bmc.secrets['password']}"}
+        assert "Members" in typed(shlex.join(["curl", *container["args"]]), ours)
 
 
 @pytest.fixture

@@ -1,5 +1,7 @@
 """A machine with the Machine API of Talos Linux, on grpcio: nobody offers one to test against."""
 
+import base64
+import json
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -11,6 +13,11 @@ from partners.partner import Partner, RefusalError
 from partners.silence import SilentPort
 
 _DAY = timedelta(days=1)
+
+
+def _field(number, content):
+    """A field of a protocol buffer, of 128 to 16383 bytes."""
+    return bytes([number << 3 | 2, len(content) & 127 | 128, len(content) >> 7]) + content
 
 
 class TalosMachine(Partner):
@@ -43,7 +50,11 @@ class TalosMachine(Partner):
 
     def __enter__(self):
         self._server = grpc.server(ThreadPoolExecutor(2))
-        methods = {"Version": self._version, "Shutdown": self._shutdown}
+        methods = {
+            "Version": self._version,
+            "Shutdown": self._shutdown,
+            "GenerateClientConfiguration": self._configuration,
+        }
         handlers = {name: grpc.unary_unary_rpc_method_handler(method) for name, method in methods.items()}
         self._server.add_generic_rpc_handlers(
             (grpc.method_handlers_generic_handler("machine.MachineService", handlers),)
@@ -62,6 +73,15 @@ class TalosMachine(Partner):
         if self._silence is None:
             self._server.stop(0).wait()
             self._silence = SilentPort(self.port)
+
+    def talosconfig(self):
+        parts = {"ca": "ca.crt", "crt": "tls.crt", "key": "tls.key"}
+        login = {name: base64.b64encode(self.secrets[key].encode()).decode() for name, key in parts.items()}
+        return json.dumps({"context": "lab", "contexts": {"lab": {"endpoints": [f"127.0.0.1:{self.port}"], **login}}})
+
+    def _configuration(self, request, _context):
+        assert b"os:operator" in request
+        return _field(1, _field(5, self.talosconfig().encode()))
 
     def _version(self, _request, context):
         self.asked.append(dict(context.invocation_metadata()).get("node"))

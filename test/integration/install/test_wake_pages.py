@@ -1,0 +1,54 @@
+"""What the pages on wake packets have people type, in a copy of the manifests."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import yaml
+from installed.world import OWN, ROOT, InstalledWorld
+from pages import blocks, commands
+
+from homelab_api import names
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.wake import CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS
+
+POLICIES = {CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS}
+
+
+def installed(world):
+    """The component's policies that are bound, the level of the pools' namespace, and whether the manager is told."""
+    kinds = "validatingadmissionpolicybindings,namespaces,deployments"
+    items = yaml.safe_load(world.kubectl("get", kinds, "-n", OWN, "-o", "json").stdout)["items"]
+    found = {body["metadata"]["name"]: body for body in items}
+    level = found[POOLS_NAMESPACE]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]
+    flags = found[MANAGER]["spec"]["template"]["spec"]["containers"][0]["args"]
+    return POLICIES & found.keys(), level, "--wake-on-lan" in flags
+
+
+def test_the_component_is_added_and_taken_off_as_the_pages_say(tmp_path):
+    apply, label = commands("power/wake-on-lan.md", "kubectl")
+    (take_off,) = blocks("power/pod-networks.md", "", "sh")
+    assert all(line in take_off for line in commands("power/pod-networks.md", "kubectl"))
+    file = shutil.copytree(ROOT / "config", tmp_path / "config") / "default" / "kustomization.yaml"
+    without = file.read_text()
+    with InstalledWorld(tmp_path) as world:
+
+        def typed(text):
+            path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+            environment = {**os.environ, "PATH": path, "KUBECONFIG": world.kubeconfig}
+            subprocess.run(["sh", "-ec", text], cwd=tmp_path, env=environment, timeout=90, check=True)
+
+        component = "  - ../components/wake-on-lan"
+        file.write_text(without.replace("# components:", "components:").replace(f"# {component}", component))
+        typed(apply)
+        assert installed(world) == (POLICIES, "privileged", True)
+
+        world.kubectl("create", "-f", "-", stdin="apiVersion: v1\nkind: Node\nmetadata: {name: sender}")
+        typed(label.replace("NODE", "sender"))
+        assert world.kubectl("get", "nodes", "-l", names.LABEL_LAN, "-o", "name").stdout == "node/sender\n"
+
+        file.write_text(without)
+        typed(take_off)
+        assert installed(world) == ({WAKE_IMAGE}, "restricted", False)
