@@ -14,7 +14,14 @@ from typing import TYPE_CHECKING
 import yaml
 
 from homelab_autoscaler.install.agent import agent_account, agent_daemon_set, agent_policy
-from homelab_autoscaler.install.roles import Place, agent_roles, cluster_api_roles, manager_roles, pool_roles
+from homelab_autoscaler.install.roles import (
+    Place,
+    agent_roles,
+    cluster_api_roles,
+    manager_roles,
+    page_roles,
+    pool_roles,
+)
 from homelab_autoscaler.install.wake import wake_policies
 
 if TYPE_CHECKING:
@@ -47,6 +54,7 @@ def rendered() -> dict[Path, str]:
         CONFIG / "pool" / "role.yaml": pool_roles(Place()),
         CONFIG / "components" / "all-namespaces" / "role.yaml": pool_roles(everywhere),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(Place()),
+        CONFIG / "components" / "page" / "role.yaml": page_roles(Place()),
         CONFIG / "agent" / "role.yaml": agent_roles(Place()),
     }
     agent = {

@@ -15,5 +15,7 @@ resources:
 #   - ../components/all-namespaces
 #   - ../components/cert-manager
 #   - ../components/cluster-api
+#   - ../components/notify
+#   - ../components/page
 #   - ../components/wake-on-lan
 #   - ../prometheus

@@ -175,6 +175,14 @@ AGENT_RIGHTS: Final = (
 )
 """The calls of the agent. Roles cannot say "its own node" and "three annotations": `agent_policy` does."""
 
+PAGE_SERVICE: Final = "homelab-autoscaler-page"
+"""The page's Service, and the Secret with its certificate."""
+PAGE_RIGHTS: Final = (
+    Right(Scope.CLUSTER, "authentication.k8s.io", "tokenreviews", ("create",), "who asks for the page"),
+    Right(Scope.OWN, "", "secrets", ("get", "patch"), "the page's certificate, and its renewal", (PAGE_SERVICE,)),
+)
+"""What the page takes when it listens beyond loopback: granted by the component `page`."""
+
 _MADE: Final = ("create", "delete", "get", "patch")
 _PARTS: Final = "what prepares and reaches a machine: made for its window, marked if finos/5-spot made it, removed"
 CLUSTER_API_RIGHTS: Final = (

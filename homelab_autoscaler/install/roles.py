@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.rights import AGENT_RIGHTS, CLUSTER_API_RIGHTS, RIGHTS, Scope
+from homelab_autoscaler.install.rights import AGENT_RIGHTS, CLUSTER_API_RIGHTS, PAGE_RIGHTS, RIGHTS, Scope
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -72,6 +72,14 @@ def pool_roles(place: Place) -> list[JsonObject]:
 def cluster_api_roles(place: Place) -> list[JsonObject]:
     """Role and binding for machines of Cluster API, in every namespace."""
     return _granted("cluster-api", CLUSTER_API_RIGHTS, None, place)
+
+
+def page_roles(place: Place) -> list[JsonObject]:
+    """Roles and bindings for a page that listens beyond loopback."""
+    return [
+        *_granted("page", _of(Scope.CLUSTER, PAGE_RIGHTS), None, place),
+        *_granted("page", _of(Scope.OWN, PAGE_RIGHTS), place.own, place),
+    ]
 
 
 def agent_roles(place: Place) -> list[JsonObject]:

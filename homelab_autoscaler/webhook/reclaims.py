@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
-
-from pydantic import Field
+from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.runtime.reviews import SubjectAccessReview
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow, deny
 from homelab_autoscaler.webhook.refusal import refuse
 
@@ -19,21 +17,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
 
 VERB = "reclaim"
-
-
-class _ReviewStatus(KubeModel):
-    allowed: bool = False
-
-
-class SubjectAccessReview(KubeObject):
-    """authorization.k8s.io: may this user do that?"""
-
-    resource: ClassVar[ResourceInfo] = ResourceInfo(
-        "authorization.k8s.io", "v1", "SubjectAccessReview", "subjectaccessreviews", namespaced=False
-    )
-
-    spec: JsonObject = Field(default_factory=dict)
-    status: _ReviewStatus = Field(default_factory=_ReviewStatus)
 
 
 class ReclaimAdmission:

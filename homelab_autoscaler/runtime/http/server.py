@@ -31,6 +31,7 @@ class ThreadedServer(HTTPServer):
         address: host and port, see `listen`.
         handler: of one connection.
         tls: gives the context for the next connection, so that certificates can change while it runs.
+        max_connections: one more than these is closed unanswered; None for no limit.
     """
 
     request_queue_size = 64
@@ -39,8 +40,9 @@ class ThreadedServer(HTTPServer):
         self,
         name: str,
         address: tuple[str, int],
-        handler: type[BaseHTTPRequestHandler],
+        handler: Callable[..., BaseHTTPRequestHandler],
         tls: Callable[[], ssl.SSLContext] | None = None,
+        max_connections: int | None = None,
     ) -> None:
         # Past the base classes' own socket, which serves one family alone, and their look-up of our own name.
         BaseServer.__init__(self, address, handler)
@@ -50,6 +52,7 @@ class ThreadedServer(HTTPServer):
         self.server_name, self.server_port = address[0], int(self.server_address[1])
         self._name = name
         self._tls = tls
+        self._max_connections = max_connections
         self._lock = threading.Lock()
         self._connections: dict[socket.socket, threading.Thread] = {}
         for listener in self._listeners:
@@ -91,6 +94,9 @@ class ThreadedServer(HTTPServer):
             connection, address = listener.accept()
         except OSError:
             return
+        if self._max_connections is not None and len(self._connections) >= self._max_connections:
+            connection.close()
+            return
         connection.settimeout(_CONNECTION_TIMEOUT)
         thread = threading.Thread(
             target=self._serve_connection, args=(connection, address), name=f"{self._name}/connection", daemon=True
@@ -103,11 +109,13 @@ class ThreadedServer(HTTPServer):
         wrapped = connection
         try:
             if self._tls is not None:
-                # The handshake is here, not in accept: a silent client must not keep others out.
-                wrapped = self._tls().wrap_socket(connection, server_side=True)
+                context = self._tls()
                 with self._lock:
                     # Wrapping moved the descriptor: only the wrapped socket can be cut from now on.
+                    wrapped = secured = context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
                     self._connections[wrapped] = self._connections.pop(connection)
+                # The handshake is here, not in accept: a silent client must not keep others out.
+                secured.do_handshake()
             self.finish_request(wrapped, address)
         except (OSError, ValueError):
             pass  # the other side went away or speaks something else, or we are stopping

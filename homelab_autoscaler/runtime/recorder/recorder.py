@@ -83,6 +83,11 @@ class EventRecorder:
         self._recent: LruTable[float] = LruTable(4096)
         self._busy = False
         self._closed = False
+        self._listeners: list[Callable[[KubeObject, Observation], None]] = []
+
+    def on_event(self, listener: Callable[[KubeObject, Observation], None]) -> None:
+        """Be told of each event with its object, also if the server refuses it; in the caller's thread: be quick."""
+        self._listeners.append(listener)
 
     def event(
         self,
@@ -119,11 +124,17 @@ class EventRecorder:
                 return
             if dedupe is not None and self._repeats((obj.uid or obj.name, type_, reason, tuple(dedupe)), window):
                 return
-            if len(self._queue) < self._queue_size:
+            full = len(self._queue) >= self._queue_size
+            if not full:
                 self._queue.append(observation)
                 self._condition.notify_all()
-                return
-        self._dropped("queue full", observation)
+        if full:
+            self._dropped("queue full", observation)
+        for listener in self._listeners:
+            try:
+                listener(obj, observation)
+            except Exception:  # noqa: BLE001 - a bug in a listener must not fail the pass that tells
+                _log.exception("a listener to events failed", reason=reason)
 
     def _repeats(self, key: object, window: float) -> bool:
         now = self._clock.monotonic()

@@ -14,6 +14,8 @@ COMPONENTS = [
     "components/high-availability",
     "components/cert-manager",
     "components/cluster-api",
+    "components/notify",
+    "components/page",
     "prometheus",
 ]
 

@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from homelab_autoscaler.runtime import StopSignal
-from homelab_autoscaler.runtime.http import HttpServer, listen, shown
+from homelab_autoscaler.runtime.http import HttpServer, Response, listen, shown
 
 
 def loopbacks():
@@ -120,7 +120,7 @@ def test_nothing_is_left_open_by_a_port_that_is_refused():
 
 @pytest.mark.parametrize("address", [":0", "[::]:0", "localhost:0"])
 def test_probes_and_metrics_answer_at_every_loopback_address(address):
-    server = HttpServer("probes", address, [lambda path, _query: (200, "text/plain", path.encode())])
+    server = HttpServer("probes", address, [lambda request: Response(200, "text/plain", request.path.encode())])
     stop = StopSignal()
     thread = threading.Thread(target=server.run, args=(stop,))
     thread.start()

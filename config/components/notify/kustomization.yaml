@@ -1,0 +1,22 @@
+# Notices when a person is needed (docs/notices.md). The URL is a secret, and has to be there first:
+#   kubectl -n homelab-autoscaler-system create secret generic homelab-autoscaler-notify --from-file=url
+# It is mounted, so that a new one is used without a restart. Formats: json, ntfy, slack.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+patches:
+  - target:
+      kind: Deployment
+      name: homelab-autoscaler
+    patch: |-
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --notify-url-file=/etc/notify/url
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --notify-format=json
+      - op: add
+        path: /spec/template/spec/containers/0/volumeMounts/-
+        value: {name: notify, mountPath: /etc/notify, readOnly: true}
+      - op: add
+        path: /spec/template/spec/volumes/-
+        value: {name: notify, secret: {secretName: homelab-autoscaler-notify, defaultMode: 0440}}

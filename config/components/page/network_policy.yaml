@@ -1,0 +1,17 @@
+# From anywhere: readers are often outside the cluster, and nothing is answered without a token.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: homelab-autoscaler-page
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: homelab-autoscaler
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: page
+          protocol: TCP

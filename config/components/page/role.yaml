@@ -1,0 +1,65 @@
+# Generated from the inventory in homelab_autoscaler/install/rights.py by hack/generate_rbac.py. Do not edit.
+# What each right is for stands there.
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: homelab-autoscaler-page
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - authentication.k8s.io
+  resources:
+  - tokenreviews
+  verbs:
+  - create
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: homelab-autoscaler-page
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-page
+subjects:
+- kind: ServiceAccount
+  name: homelab-autoscaler
+  namespace: homelab-autoscaler-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: homelab-autoscaler-page
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  resourceNames:
+  - homelab-autoscaler-page
+  verbs:
+  - get
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: homelab-autoscaler-page
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-page
+subjects:
+- kind: ServiceAccount
+  name: homelab-autoscaler
+  namespace: homelab-autoscaler-system

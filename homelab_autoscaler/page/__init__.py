@@ -1,0 +1,1 @@
+"""The page: what people see in a browser, and its JSON. It only reads."""
