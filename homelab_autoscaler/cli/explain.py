@@ -2,67 +2,38 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from homelab_api import names
-from homelab_api.conditions import readable
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase, Node
-from homelab_autoscaler.claim.attempts import exhausted_until
-from homelab_autoscaler.claim.deadlines import in_boot_window
-from homelab_autoscaler.claim.job_identity import job_type
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
-from homelab_autoscaler.cli.explain_machine import machine_explanation
 from homelab_autoscaler.cli.hours import machines_of
 from homelab_autoscaler.cli.owned import HELP, find_owned
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.table import age
 from homelab_autoscaler.cli.unseen import warning
-from homelab_autoscaler.controllers import slot_checks
-from homelab_autoscaler.facts.snapshot import only_watched
-from homelab_autoscaler.lifecycle import words
-from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules, drain_since
-from homelab_autoscaler.lifecycle.lock import read_lock
+from homelab_autoscaler.facts.cluster_api import explained_machine
+from homelab_autoscaler.facts.explanation import Line, explained
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse
 from homelab_autoscaler.lifecycle.scopes import LiveScopes
 from homelab_autoscaler.lifecycle.which_machine import Machines
-from homelab_autoscaler.phase import Operation, fires, row
 from homelab_autoscaler.schedule.of_slot import SlotHours
 from homelab_autoscaler.schedule.reading import Readings
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
-    from homelab_api.core import Job
-    from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.schedule.of_slot import Closed
     from homelab_autoscaler.settings import Settings
-
-_EXITS: Final = {
-    0: "homelab-autoscaler return {slot}, when the owner is done with the machine",
-    1: "homelab-autoscaler claim {slot}",
-    2: "homelab-autoscaler claim {slot}, to keep it on",
-    3: "homelab-autoscaler unclaim {slot}",
-    4: "homelab-autoscaler unclaim {slot}",
-    5: "homelab-autoscaler unclaim {slot}: the boot is reversed to its end",
-    6: "homelab-autoscaler unclaim {slot}",
-    7: "remove what makes the node unusable, or homelab-autoscaler unclaim {slot}",
-    8: "look at the machine and its node, or homelab-autoscaler unclaim {slot}",
-    9: "nothing: a withdrawn claim is not taken back; claim the slot again once it is off",
-    10: "nothing: it ends by itself once the machine is surely off",
-    11: "homelab-autoscaler claim {slot}, once it is off",
-    12: "homelab-autoscaler claim {slot}",
-}
-"""What a person can do in each row of the law."""
 
 
 def explain(
@@ -81,7 +52,7 @@ def explain(
     with connected(kubeconfig, context, namespace) as (client, where, clock):
         found = find_owned(client, slot, where)
         if isinstance(found, ScheduledMachine):
-            Console(highlight=False).print(machine_explanation(found))
+            Console(highlight=False).print(_table(explained_machine(found), clock.now()))
             return
         said = warning(client, [found], where)
         pulse = KubeletPulse(client, clock, settings.lease_silence)
@@ -97,139 +68,23 @@ def explain(
 
 
 def explanation(scope: SlotScope, settings: Settings, hours: str = "", closed: Closed | None = None) -> Table:
-    """The facts, the row, what goes on and what ends it, as a table without lines.
+    """What `facts.explanation.explained` says, as a table without lines."""
+    return _table(explained(scope, settings, hours, closed), scope.now)
 
-    Args:
-        scope: the slot and all that decides about it.
-        settings: the manager's numbers.
-        hours: what its schedule says; "" without one.
-        closed: why the slot may not be claimed now by its schedule; None if it may.
-    """
-    value = scope.law_input()
-    found = row(value)
-    operation = fires(value)
+
+def _table(lines: Iterable[Line], now: datetime) -> Table:
     table = Table.grid(padding=(0, 2))
-    for title, text in (
-        ("slot", f"{scope.slot.name} in pool {scope.slot.group or '(none)'}, node {scope.node_name}"),
-        ("held", f"yes: {readable(scope.reclaim.spec.reason) or 'reclaimed'}" if scope.reclaim else "no"),
-        ("claim", _claim(scope)),
-        *((("frozen", scope.standstill.text),) if scope.standstill else ()),
-        *((("hours", hours),) if hours else ()),
-        ("power", f"{words.known_of(scope)}: {words.of_scope(scope)}"),
-        ("usable", "yes" if scope.unusable is None else f"no: {scope.unusable}"),
-        (f"row {found.number}", found.title),
-        ("reports", found.report),
-        ("runs", found.runs),
-        (
-            "fires now",
-            _fires(scope, operation) if operation else f"nothing{_held_up(scope, found.operation is not None)}",
-        ),
-        *(("owed", text) for text in _owed(scope)),
-        *(("job", f"{job.name} ({job_type(job)}): {_job_state(job)}") for job in scope.jobs),
-        *(("condition", f"{entry.type}: {entry.message or entry.reason}") for entry in _conditions(scope)),
-        *(("until", text) for text in _waits(scope, settings)),
-        ("you can", _exit(scope, found.number, closed)),
-    ):
-        table.add_row(Text(title, style="bold"), text)
+    for line in lines:
+        text = f"{_when(line.at, now)}: {line.text}" if line.at else line.text
+        table.add_row(Text(line.title, style="bold"), Text(text))
     return table
-
-
-def _exit(scope: SlotScope, number: int, closed: Closed | None) -> str:
-    """What a person can do; a slot that is being deleted takes no new claims."""
-    if scope.slot.marked:
-        given_up = f'annotate the slot with {names.ANNOTATION_ABANDON}="{scope.slot.uid}"'
-        return f"wait: it goes when its machine is off; to let it go with the machine as it is, {given_up}"
-    text, claims = _EXITS[number], "homelab-autoscaler claim {slot}"
-    if closed is not None and text.startswith(claims):
-        force = f"{claims} --force"
-        text = "switch the schedule's killSwitch off" if closed.killed else text.replace(claims, force)
-    return text.format(slot=scope.slot.name)
-
-
-def _owed(scope: SlotScope) -> list[str]:
-    """What the slot remembers of its machine beside its claims."""
-    said = [entry.message for entry in slot_checks.owed(scope)]
-    if not said and scope.owed:
-        said.append("a shutdown: the machine was committed, and nothing has proven that it went off again")
-    return said
-
-
-def _claim(scope: SlotScope) -> str:
-    owner = scope.owner
-    if owner is None:
-        return "none"
-    marked = ", withdrawn" if owner.marked else ""
-    reason = f" ({owner.status.reason})" if owner.status.reason else ""
-    attempt = f", attempt {owner.status.attempt}" if owner.status.attempt else ""
-    return f"{owner.name}: {owner.phase}{reason}{marked}, asked by {owner.spec.call}{attempt}"
-
-
-def _fires(scope: SlotScope, operation: Operation) -> str:
-    if scope.standstill is not None:
-        return f"nothing: {operation} waits for the end of the freeze"
-    return f"nothing: {operation} would, but its manager only watches" if only_watched(scope.group) else str(operation)
-
-
-def _held_up(scope: SlotScope, wanted: bool) -> str:  # noqa: FBT001 - one caller, one meaning
-    if not wanted:
-        return ""
-    if scope.extra_claims:
-        return ": more than one live claim names the slot; the older ones end first"
-    return ": an operation of the slot is not over yet"
-
-
-def _job_state(job: Job) -> str:
-    if job.finished:
-        return "succeeded" if job.succeeded else "failed"
-    return "waits for its release" if job.suspended else "runs"
-
-
-def _conditions(scope: SlotScope) -> list[Condition]:
-    entries = [*scope.slot.status.conditions, *(scope.owner.status.conditions if scope.owner else ())]
-    quiet = {"Observed", "Usable", "Autoscaler", "Ready", "MachineCommitted", "MachineObservedOff"}
-    return [entry for entry in entries if entry.status == "True" and entry.type not in quiet]
-
-
-def _waits(scope: SlotScope, settings: Settings) -> list[str]:
-    waits = []
-    lock = read_lock(scope.slot)
-    if lock is not None:
-        until = lock.until(scope.now, settings.lock_timeout, settings.lock_hold_limit)
-        waits.append(f"{_when(until, scope.now)}: lock for {lock.described()}")
-    owner = scope.owner
-    if owner is not None and in_boot_window(owner) and owner.spec.deadline_at:
-        waits.append(f"{_when(owner.spec.deadline_at, scope.now)}: the boot has to be done")
-    if owner is not None and owner.wants_machine and owner.spec.expires_at:
-        waits.append(f"{_when(owner.spec.expires_at, scope.now)}: its claim ends, and the machine is switched off")
-    drain = _drain_end(scope)
-    if drain:
-        waits.append(drain)
-    settle = scope.settle_until()
-    if settle is not None:
-        waits.append(f"{_when(settle, scope.now)}: the machine may look on though it was switched off")
-    exhausted = exhausted_until(scope.slot.status.last_claim, settings)
-    if exhausted is not None and exhausted > scope.now and (owner is None or owner.phase is not ClaimPhase.READY):
-        waits.append(f"{_when(exhausted, scope.now)}: not offered, its boots failed too often")
-    return waits
-
-
-def _drain_end(scope: SlotScope) -> str:
-    """When a drain that is under way ends whatever is left, and whose limit that is; "" without one."""
-    rules, since = drain_rules(scope), drain_since(scope)
-    if rules is None or since is None or not scope.drain_due or fires(scope.law_input()) is not Operation.SHUTDOWN_NODE:
-        return ""
-    until = since + rules.timeout
-    if until <= scope.now:
-        return ""
-    whose = "drain.timeout of the pool" if drain_limit(scope) is None else "drainTimeout of the claim"
-    limit = f"{whose}, {format_duration(rules.timeout)}"
-    return f"{_when(until, scope.now)}: the drain ends, whatever is left on the node ({limit})"
 
 
 def _when(instant: datetime, now: datetime) -> str:
     left = (instant - now).total_seconds()
     distance = f"in {age(left)}" if left >= 0 else f"{age(-left)} ago"
-    return f"{instant:%H:%M:%S} UTC ({distance})"
+    day = "" if instant.date() == now.date() else f"{instant:%Y-%m-%d} "
+    return f"{day}{instant:%H:%M:%S} UTC ({distance})"
 
 
 app = single(explain)

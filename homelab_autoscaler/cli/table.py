@@ -8,7 +8,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 from rich.text import Text
 
-from homelab_autoscaler.facts.snapshot import slot_views
+from homelab_autoscaler.facts.why import slot_views
 
 if TYPE_CHECKING:
     from homelab_autoscaler.facts.snapshot import Snapshot

@@ -11,14 +11,15 @@ from rich.padding import Padding
 from rich.text import Text
 
 from homelab_autoscaler.cli.table import pool_table
-from homelab_autoscaler.facts.snapshot import slot_views
+from homelab_autoscaler.facts.why import slot_views
 
 if TYPE_CHECKING:
     from types import TracebackType
 
     from rich.console import Console, RenderableType
 
-    from homelab_autoscaler.facts.snapshot import SlotView, Snapshot
+    from homelab_autoscaler.facts.snapshot import Snapshot
+    from homelab_autoscaler.facts.why import SlotView
 
 _FEED = 14
 """Lines of the story that stay on the live screen."""

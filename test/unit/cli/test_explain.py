@@ -60,3 +60,17 @@ def test_outside_its_hours_a_slot_says_until_when_and_how_to_have_it_all_the_sam
     killed = Closed('the kill switch of schedule "office" is on', None, killed=True)
     assert exits(scope, settings, closed=killed) == ["you can switch the schedule's killSwitch off"]
     assert exits(scope, settings) == ["you can homelab-autoscaler claim worker-01"]
+
+
+@pytest.mark.parametrize("tries_left", [0, 1, 2])
+def test_a_rest_is_told_only_of_a_slot_that_rests(make, settings, tries_left):
+    last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
+    slot = make.slot(status={"lastClaim": last | {"streakAt": format_time(make.at(-60))}})
+    rest = ["until 10:07:15 UTC (in 29m): not offered, its boots failed too often"]
+    assert told(make.scope(slot=slot), settings) == ([] if tries_left else rest)
+
+
+def test_an_instant_of_another_day_has_its_date(make, settings):
+    claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
+    (line,) = told(make.scope(claim, node=make.node()), settings)
+    assert line.startswith("until 2099-01-01 00:00:00 UTC (in ")

@@ -10,7 +10,8 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.table import pool_table
-from homelab_autoscaler.facts.snapshot import Snapshot, slot_views
+from homelab_autoscaler.facts.snapshot import Snapshot
+from homelab_autoscaler.facts.why import slot_views
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 

@@ -8,7 +8,8 @@ import pytest
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.still_on import ON, still_on
 from homelab_autoscaler.controllers import slot_checks
-from homelab_autoscaler.facts.snapshot import Snapshot, slot_views
+from homelab_autoscaler.facts.snapshot import Snapshot
+from homelab_autoscaler.facts.why import slot_views
 from homelab_autoscaler.lifecycle import words
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.words import Known

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from rich.table import Table
-from rich.text import Text
-
 from homelab_api.conditions import readable
 from homelab_api.fivespot.v1alpha1 import MachineCondition
 from homelab_api.meta import format_time
+from homelab_autoscaler.facts.explanation import Line
 from homelab_autoscaler.reclaim.comeback import with_owner
 
 if TYPE_CHECKING:
@@ -18,12 +16,9 @@ if TYPE_CHECKING:
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 
 
-def machine_explanation(machine: ScheduledMachine) -> Table:
-    """Why the machine is in or out, since when, and what changes that, as a table without lines."""
-    table = Table.grid(padding=(0, 2))
-    for title, text in _lines(machine):
-        table.add_row(Text(title, style="bold"), Text(readable(text)))
-    return table
+def explained_machine(machine: ScheduledMachine) -> list[Line]:
+    """Why the machine is in or out, since when, and what changes that."""
+    return [Line(title, readable(text)) for title, text in _lines(machine)]
 
 
 def _lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
