@@ -219,6 +219,16 @@ Rate: TypeAlias = Annotated[
     Bounds(min_length=1, max_length=16),
     _matches("^[0-9]+([.][0-9]+)?$", "a rate", 'write a decimal number in quotes, like "0.012"'),
 ]
+Currency: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=16),
+    _matches("^[A-Z]{3}$", "a currency", "write its three capital letters, like EUR"),
+]
+ZoneName: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=64),
+    _matches("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "write a name like Europe/Berlin, or UTC"),
+]
 
 _IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')"
 DURATION_RULE: Final = Rule(

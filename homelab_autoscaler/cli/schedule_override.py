@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.schedule.window import HORIZON, Override, active, next_change
-from homelab_autoscaler.schedule.zones import utc
+from homelab_autoscaler.zones import utc
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta

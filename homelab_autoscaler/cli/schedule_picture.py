@@ -16,7 +16,7 @@ from rich.text import Text
 
 from homelab_api.conditions import readable
 from homelab_autoscaler.schedule.window import active, next_change
-from homelab_autoscaler.schedule.zones import next_shift, offset, utc
+from homelab_autoscaler.zones import next_shift, offset, utc
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -7,8 +7,8 @@ import platform
 
 import typer
 
+from homelab_autoscaler import zones
 from homelab_autoscaler.cli.app import single
-from homelab_autoscaler.schedule import zones
 
 
 def package_version() -> str:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.controllers import slot_checks
+from homelab_autoscaler.phase.stretch import in_doubt
 from homelab_autoscaler.runtime import Result
 
 if TYPE_CHECKING:
@@ -54,7 +55,7 @@ class ObservationReconciler:
 
     def _conditions(self, scope: SlotScope) -> list[Condition]:
         changes = [*slot_checks.observation(scope), slot_checks.autoscaler_marker(scope)]
-        if slot_checks.in_doubt(scope.slot) and scope.power is PowerState.ON:
+        if in_doubt(scope.slot) and scope.power is PowerState.ON:
             changes.append(condition(SlotCondition.POWER_UNKNOWN, False, "ObservedOn", "the machine was seen on"))
         shared = self._shared.condition(scope.slot, scope.node)
         return changes if shared is None else [*changes, shared]

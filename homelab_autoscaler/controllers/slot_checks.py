@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle import mended, words
 from homelab_autoscaler.lifecycle.scope import ended_at
 from homelab_autoscaler.lifecycle.which_machine import WHAT_ENDS_IT
 from homelab_autoscaler.phase import going
+from homelab_autoscaler.phase.stretch import in_doubt
 from homelab_autoscaler.pool_policy import never_ready
 
 if TYPE_CHECKING:
@@ -212,12 +213,6 @@ def owed(scope: SlotScope) -> list[Condition]:
 def abandoned(slot: Node) -> bool:
     """Whether its owner gave the slot's machine up: the annotation carries the slot's own uid."""
     return slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid
-
-
-def in_doubt(slot: Node) -> datetime | None:
-    """Since when it is not known whether the machine is on; None if that is known."""
-    found = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER_UNKNOWN), None)
-    return found.last_transition_time if found and found.status == "True" else None
 
 
 def power_known(scope: SlotScope) -> Condition | None:

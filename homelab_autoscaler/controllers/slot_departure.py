@@ -14,6 +14,7 @@ from homelab_autoscaler.controllers import slot_checks
 from homelab_autoscaler.controllers.slot_account import write_metadata
 from homelab_autoscaler.lifecycle import events, owed
 from homelab_autoscaler.lifecycle.node_marks import freed_patch
+from homelab_autoscaler.phase.stretch import in_doubt
 from homelab_autoscaler.reclaim.on_node import clear_request
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, Result
 
@@ -133,7 +134,7 @@ class SlotDeparture:
         The annotation goes when nothing waits for it any more: no claim that is being reversed, no doubt about power.
         """
         slot = scope.slot
-        if slot.marked or not slot_checks.abandoned(slot) or slot_checks.in_doubt(slot):
+        if slot.marked or not slot_checks.abandoned(slot) or in_doubt(slot):
             return
         if any((claim.live and claim.marked) or (not claim.live and claim.committed) for claim in scope.claims):
             return

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE
 from homelab_api.meta import format_time
-from homelab_autoscaler.schedule import zones
+from homelab_autoscaler import zones
 from homelab_autoscaler.schedule.fault import Blocks, Fault
 from homelab_autoscaler.schedule.machine_rules import machine_faults, machine_warnings
 from homelab_autoscaler.schedule.timetable import DAY, Calendar, Closure, Window

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.schedule.timetable import DAY
-from homelab_autoscaler.schedule.zones import next_shift, offset, utc
+from homelab_autoscaler.zones import next_shift, offset, utc
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1alpha1 import ScheduleException

@@ -12,7 +12,7 @@ from importlib import resources
 import tzdata
 
 from homelab_api.fivespot.v1alpha1 import Schedule
-from homelab_autoscaler.schedule import zones
+from homelab_autoscaler import zones
 
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 SEED = os.environ.get("SCHEDULE_SEED", "1")

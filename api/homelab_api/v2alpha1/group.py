@@ -11,6 +11,7 @@ from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.meta import Conditions, Duration, KubeModel, KubeObject, ResourceInfo, Time
 from homelab_api.schema import POSITIVE_DURATION, Bounds, Fraction, Labels, ListKind, Quantities, Rule, at_most
+from homelab_api.v2alpha1.energy import Absence, Tariff
 from homelab_api.v2alpha1.vocabulary import GroupHealth
 
 DEFAULT_READINESS_TAINTS = (
@@ -98,6 +99,8 @@ class GroupSpec(KubeModel):
     """What a machine of the pool offers; needed to scale up from zero."""
     drain: Drain = Field(default_factory=Drain)
     """How pods leave a machine before it is switched off."""
+    energy: Tariff | None = None
+    """What electricity costs, and when a day begins, for the energy report."""
     adopt_running_machines: bool = False
     """Machines that are on when their slot is first seen are kept (an `Adopt` claim) instead of being switched off."""
     delete_node_objects: bool = True
@@ -124,6 +127,8 @@ class GroupStatus(KubeModel):
     """When the target last changed."""
     last_scale_action: Annotated[str | None, Bounds(max_length=256)] = None
     """What that change was."""
+    manager_away: Annotated[list[Absence] | None, ListKind("atomic"), Bounds(max_items=32)] = None
+    """The last times in which no manager led, oldest first. The energy report counts them as unknown."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the pool; see docs/reasons."""
     observed_generation: int | None = None

@@ -8,7 +8,8 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.meta import Conditions, KubeModel, KubeObject, ResourceInfo, Time
-from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule
+from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule, ShapeOf
+from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, PackedEnergy
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MinimalPodSpec
 from homelab_api.v2alpha1.power import BOTH, DEFAULT_TIMEOUT, DRIVER_JOB_KEPT, Sleep, SlotPower
@@ -150,6 +151,8 @@ class LastClaim(KubeModel):
     """Whether its machine ever took work."""
     streak_at: Time | None = None
     """When the present streak of failed boots last grew."""
+    energy: ClaimEnergy | None = None
+    """What the machine used for it."""
 
 
 class SlotTransition(KubeModel):
@@ -192,6 +195,8 @@ class SlotStatus(KubeModel):
     """How often the machine was booted since the slot exists."""
     activations_last24_h: int = Field(default=0, alias="activationsLast24H")
     """How often it was booted in the last 24 hours: the length of `recentActivations`."""
+    energy: Annotated[PackedEnergy | None, ShapeOf(EnergyRecord)] = None
+    """What the machine used. It changes only with phase or power: `homelab-autoscaler energy` adds the time since."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the slot; see docs/reasons."""
     observed_generation: int | None = None

@@ -10,6 +10,7 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Condition, Conditions, Duration, KubeModel, KubeObject, ResourceInfo, Time
 from homelab_api.schema import POSITIVE_DURATION, Bounds, GroupName, Rule, at_most, immutable
+from homelab_api.v2alpha1.energy import ClaimEnergy
 from homelab_api.v2alpha1.vocabulary import Call, ClaimPhase, Reason
 
 
@@ -108,6 +109,8 @@ class NodeClaimStatus(KubeModel):
     """When the machine became ready."""
     finished_at: Time | None = None
     """When the claim ended."""
+    energy: ClaimEnergy | None = None
+    """What the machine used for it, written with its end; absent if it never had the machine."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the claim; see docs/reasons."""
     observed_generation: int | None = None

@@ -367,6 +367,44 @@ spec:
                     type: boolean
                     default: true
                 default: {}
+              energy:
+                description: What electricity costs, and when a day begins, for the energy report.
+                type: object
+                properties:
+                  pricePerKWh:
+                    description: Price of a kilowatt-hour. Without it no cost is shown.
+                    type: string
+                    maxLength: 16
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[0-9]+([.][0-9]+)?$')
+                      message: 'not a rate: write a decimal number in quotes, like "0.012"'
+                      messageExpression: '''"'' + self + ''" is not a rate: write a decimal number in quotes, like
+                        "0.012"'''
+                  currency:
+                    description: The price's currency, like `EUR`. Nothing is converted.
+                    type: string
+                    maxLength: 16
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z]{3}$')
+                      message: 'not a currency: write its three capital letters, like EUR'
+                      messageExpression: '''"'' + self + ''" is not a currency: write its three capital letters,
+                        like EUR'''
+                  timeZone:
+                    description: The time zone whose midnight begins a day, like `Europe/Berlin`.
+                    type: string
+                    maxLength: 64
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z][-+A-Za-z0-9_/]*$')
+                      message: 'not a time zone: write a name like Europe/Berlin, or UTC'
+                      messageExpression: '''"'' + self + ''" is not a time zone: write a name like Europe/Berlin,
+                        or UTC'''
+                    default: UTC
+                x-kubernetes-validations:
+                - rule: has(self.pricePerKWh) == has(self.currency)
+                  message: 'pricePerKWh and currency go together: give both, like "0.32" and EUR, or neither'
               adoptRunningMachines:
                 description: Machines that are on when their slot is first seen are kept (an `Adopt` claim) instead
                   of being switched off.
@@ -428,6 +466,26 @@ spec:
                 description: What that change was.
                 type: string
                 maxLength: 256
+              managerAway:
+                description: The last times in which no manager led, oldest first. The energy report counts them
+                  as unknown.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    from:
+                      description: When the last leader was last heard of.
+                      type: string
+                      format: date-time
+                    until:
+                      description: When the next one began.
+                      type: string
+                      format: date-time
+                  required:
+                  - from
+                  - until
+                x-kubernetes-list-type: atomic
+                maxItems: 32
               conditions:
                 description: Conditions of the pool; see docs/reasons.
                 type: array

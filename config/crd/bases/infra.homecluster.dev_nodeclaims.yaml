@@ -239,6 +239,27 @@ spec:
                 description: When the claim ended.
                 type: string
                 format: date-time
+              energy:
+                description: What the machine used for it, written with its end; absent if it never had the machine.
+                type: object
+                properties:
+                  onSeconds:
+                    description: How long the machine was on for it.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                  joules:
+                    description: Its energy; absent with neither a meter nor `watts.idle`.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                  source:
+                    description: Where `joules` comes from.
+                    type: string
+                    enum:
+                    - measured
+                    - declared
+                    - mixed
               conditions:
                 description: Conditions of the claim; see docs/reasons.
                 type: array

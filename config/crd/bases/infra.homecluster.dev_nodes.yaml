@@ -3829,6 +3829,27 @@ spec:
                     description: When the present streak of failed boots last grew.
                     type: string
                     format: date-time
+                  energy:
+                    description: What the machine used for it.
+                    type: object
+                    properties:
+                      onSeconds:
+                        description: How long the machine was on for it.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      joules:
+                        description: Its energy; absent with neither a meter nor `watts.idle`.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      source:
+                        description: Where `joules` comes from.
+                        type: string
+                        enum:
+                        - measured
+                        - declared
+                        - mixed
                 required:
                 - name
                 - phase
@@ -3906,6 +3927,186 @@ spec:
                 description: 'How often it was booted in the last 24 hours: the length of `recentActivations`.'
                 type: integer
                 format: int64
+              energy:
+                description: 'What the machine used. It changes only with phase or power: `homelab-autoscaler energy`
+                  adds the time since.'
+                type: object
+                properties:
+                  since:
+                    description: When the record began.
+                    type: string
+                    format: date-time
+                  open:
+                    description: The time since the last change, which is in no day yet.
+                    type: object
+                    properties:
+                      from:
+                        description: When it began.
+                        type: string
+                        format: date-time
+                      state:
+                        description: What it counts as.
+                        type: string
+                        enum:
+                        - 'on'
+                        - 'off'
+                        - unknown
+                      watts:
+                        description: What the slot declared for this state; absent if it declared nothing.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      savedWatts:
+                        description: How much less that is than `watts.idle`.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      source:
+                        description: How it will be counted when it ends; absent during a boot, until the startup
+                          Job has told.
+                        type: string
+                        enum:
+                        - measured
+                        - declared
+                        - mixed
+                      meterJoules:
+                        description: The meter's total, as the startup Job read it.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      pricePerKWh:
+                        description: The pool's price when it began, for the counter of cost.
+                        type: string
+                        maxLength: 16
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[0-9]+([.][0-9]+)?$')
+                          message: 'not a rate: write a decimal number in quotes, like "0.012"'
+                          messageExpression: '''"'' + self + ''" is not a rate: write a decimal number in quotes,
+                            like "0.012"'''
+                    required:
+                    - from
+                    - state
+                  days:
+                    description: The last 31 days, oldest first.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        date:
+                          description: The day, like `2026-03-29`.
+                          type: string
+                          maxLength: 10
+                          minLength: 10
+                        onSeconds:
+                          description: How long the machine was on.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                        joules:
+                          description: Its energy, on and off.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                        measured:
+                          description: Whether all of `joules` comes from a meter.
+                          type: boolean
+                        measuredJoules:
+                          description: How much of `joules` comes from a meter.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                        savedJoules:
+                          description: What it would have used more, had it idled instead of being off.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                        unknownSeconds:
+                          description: How long nobody knew whether it was on.
+                          type: integer
+                          format: int64
+                          minimum: 0
+                        unratedSeconds:
+                          description: 'The part of `onSeconds` with neither a meter nor `watts.idle`: its energy
+                            is not in `joules`.'
+                          type: integer
+                          format: int64
+                          minimum: 0
+                      required:
+                      - date
+                      - onSeconds
+                      - joules
+                      - measured
+                    x-kubernetes-list-type: atomic
+                    maxItems: 31
+                  totalJoules:
+                    description: Energy since the record began, without the open stretch. It never falls.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                  lastSession:
+                    description: The last time on that is over; a claim's energy is taken from it.
+                    type: object
+                    properties:
+                      from:
+                        description: When it went on.
+                        type: string
+                        format: date-time
+                      until:
+                        description: When that ended.
+                        type: string
+                        format: date-time
+                      watts:
+                        description: What the slot declared for it.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      measuredJoules:
+                        description: The difference of the meter's totals; absent unless both were read.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                    required:
+                    - from
+                    - until
+                  counters:
+                    description: What the metrics count, without the open stretch. Each manager begins them anew.
+                    type: object
+                    properties:
+                      since:
+                        description: When that manager began.
+                        type: string
+                        format: date-time
+                      onSeconds:
+                        description: Time on.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      measuredJoules:
+                        description: Energy by a meter.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      declaredJoules:
+                        description: Energy by declared watts.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      savedJoules:
+                        description: Energy saved.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                      costMicros:
+                        description: Cost, in millionths of the currency.
+                        type: integer
+                        format: int64
+                        minimum: 0
+                    required:
+                    - since
+                required:
+                - since
+                - open
               conditions:
                 description: Conditions of the slot; see docs/reasons.
                 type: array

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULES
 from homelab_api.meta import KubeObject, ResourceInfo
-from homelab_autoscaler.schedule import zones
+from homelab_autoscaler import zones
 from homelab_simulation.demo import pool
 
 if TYPE_CHECKING:

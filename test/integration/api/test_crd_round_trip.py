@@ -93,10 +93,32 @@ SCHEDULE = Schedule(
     enabled=True,
 )
 
+USED = {"onSeconds": 60, "joules": 3600, "source": "measured"}
+_COUNTED = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
+RECORD = {
+    "since": WHEN,
+    "open": {
+        "from": WHEN,
+        "state": "on",
+        "watts": 60,
+        "savedWatts": 1,
+        "source": "measured",
+        "meterJoules": 2**40,
+        "pricePerKWh": "0.32",
+    },
+    "days": [
+        {"date": "2026-03-29", "joules": 3600, "measured": True, "unknownSeconds": 1, "unratedSeconds": 2, **_COUNTED}
+    ],
+    "totalJoules": 3600,
+    "lastSession": {"from": WHEN, "until": WHEN, "watts": 60, "measuredJoules": 3600},
+    "counters": {"since": WHEN, "declaredJoules": 1, "costMicros": 320, **_COUNTED},
+}
+
 FULL = [
     Group(
         metadata=METADATA,
         spec=GroupSpec(
+            energy={"pricePerKWh": "0.32", "currency": "EUR", "timeZone": "Europe/Berlin"},
             scale_down_utilization_threshold="0.5",
             scale_down_gpu_utilization_threshold="1.0",
             scale_down_unneeded_time=timedelta(minutes=10),
@@ -118,6 +140,7 @@ FULL = [
             delete_node_objects=False,
         ),
         status=GroupStatus(
+            manager_away=[{"from": WHEN, "until": WHEN}],
             slots=3,
             on=1,
             off=2,
@@ -165,6 +188,7 @@ FULL = [
                 withdrawn_at=WHEN,
                 reached_ready=True,
                 streak_at=WHEN,
+                energy=USED,
             ),
             last_transition_time=WHEN,
             previous_phase=SlotPhase.READY,
@@ -172,6 +196,7 @@ FULL = [
                 SlotTransition(at=WHEN, from_phase=SlotPhase.READY, to=SlotPhase.DRAINING, claim="c", reason="r")
             ],
             recent_activations=[WHEN],
+            energy=RECORD,
             activations_total=7,
             activations_last24_h=1,
             conditions=[CONDITION],
@@ -192,6 +217,7 @@ FULL = [
             drain_timeout=timedelta(hours=24),
         ),
         status=NodeClaimStatus(
+            energy=USED,
             phase=ClaimPhase.BOOTING,
             reason=Reason.STARTUP_JOB_CREATED,
             message="Job w1-startup",

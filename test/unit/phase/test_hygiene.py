@@ -78,6 +78,11 @@ PERMITTED_REPORTS = {
         "last_claim": "texts only: how the slot's last claim ended",
         "conditions": "texts only: a doubt about power",
     },
+    "phase/stretch.py": {
+        "conditions": "since when power is in doubt; nothing is switched by it",
+        "energy": "a claim's share of it: a report made from a report",
+        "manager_away": "counted as unknown",
+    },
     "provider/offer.py": {"last_claim": "exhaustion, and the least recently used slot first"},
     # Of a ScheduledMachine: instants that must outlast a manager, and what was made for it. Never phase or condition.
     "controllers/scheduled_machine.py": {"phase": "the report's own: its change is told as an event"},
@@ -139,7 +144,7 @@ PERMITTED_CONDITIONS = {
     ("controllers/claim.py", "NO_DEADLINE"): "the same",
     ("claim/recorder.py", "kind"): "the same, for what a counted shutdown ends",
     ("claim/recorder.py", "MACHINE_COMMITTED"): "the same, for a boot of which nothing ever ran",
-    ("controllers/slot_checks.py", "POWER_UNKNOWN"): "the same; and since when: an older shutdown is no answer",
+    ("phase/stretch.py", "POWER_UNKNOWN"): "the same; and since when: an older shutdown is no answer",
     ("controllers/claim.py", "JOB_LOST"): "texts only",
     ("controllers/claim.py", "LOCKED"): "the reason of an end: whether a lock took the time that the boot needed",
     ("lifecycle/boot.py", "JOB_LOST"): "said once, and its time stays the one when the Job was first missed",

@@ -11,7 +11,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from schedules import SEED, WHOLE, Shift, by_chance, distinct_zones, shifts, shifts_of
 
-from homelab_autoscaler.schedule import grammar, zones
+from homelab_autoscaler import zones
+from homelab_autoscaler.schedule import grammar
 from homelab_autoscaler.schedule.window import Change, Override, active, next_change
 
 PARTS = 16

@@ -9,7 +9,7 @@ import pytest
 from homelab_api.fivespot.v1alpha1 import Schedule
 from homelab_autoscaler.schedule.grammar import read
 from homelab_autoscaler.schedule.window import HORIZON, Change, Override, active, excepted, next_change
-from homelab_autoscaler.schedule.zones import zone
+from homelab_autoscaler.zones import zone
 
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "Europe/Berlin"}
 NIGHTS = {"windows": [{"days": ["mon-fri"], "from": "22:30", "to": "06:00"}], "timezone": "Europe/Berlin"}

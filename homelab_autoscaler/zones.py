@@ -6,7 +6,7 @@ version` says by which rules they go.
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cache
 from importlib import resources
 from typing import Final
@@ -39,6 +39,11 @@ def zone(name: str) -> ZoneInfo:
         raise ValueError(f'no time zone is named "{name}"')
     with resources.files(tzdata).joinpath("zoneinfo", *name.split("/")).open("rb") as data:
         return ZoneInfo.from_file(data, key=name)
+
+
+def zone_or_utc(name: str) -> tzinfo:
+    """The zone of that name; UTC for a name that is none. `str` of it says which it is."""
+    return zone(name) if name != "UTC" and name in names() else UTC
 
 
 def offset(place: ZoneInfo, instant: datetime) -> timedelta:
