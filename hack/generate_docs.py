@@ -19,15 +19,14 @@ from homelab_api.crd import DEFINITIONS, definitions
 from homelab_api.fivespot.v1alpha1 import MachinePhase, Mode, scheduled_machine
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import Call, ClaimPhase, GroupHealth, PowerState, ReclaimPhase, ReclaimSource, SlotPhase
-from homelab_autoscaler.monitoring.fleet import FleetCollector
+from homelab_autoscaler.monitoring.catalog import Described, catalog
 from homelab_autoscaler.phase import KUBERNETES_TAINTS, LAW, ClaimKind, MachineState, Operation, Row
-from homelab_autoscaler.provider.metrics import ProviderMetrics
-from homelab_autoscaler.runtime.metrics import Metrics
+from homelab_autoscaler.reclaim.agent.metrics import FIGURES
 from homelab_autoscaler.schedule import law as schedule_law
 from homelab_autoscaler.settings import ENV_PREFIX, Settings, Span
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from enum import StrEnum
 
     from homelab_api.meta import JsonObject
@@ -147,11 +146,29 @@ One boot can take {{budget}}: `job_timeout` + `monitor_poll` + `registration_wai
 METRICS_TEXT = f"""{NOTE}
 # Metrics
 
-What the manager tells at `/metrics`, beside what the Prometheus client tells of the process (`process_*`, `python_*`).
-[Alerts](../config/prometheus/rules.yaml) are made of some of them. Queues, passes, requests and the election have the
-names that controller-runtime and client-go give them.
+Everything that is told at `/metrics`. [Monitoring](monitoring.md) says how to scrape it, and has the dashboard and the
+alerts.
 
-{{table}}
+## Machines and pools
+
+Only the manager that leads tells of machines; the counters of a standby stay at 0. Counters restart with the manager
+unless they say otherwise: ask for their `increase`. `group` is the pool's name, and `<namespace>/<name>` where a manager
+serves every namespace. No label holds the name of a claim, a Job or a pod, or a message.
+
+{{machines}}
+
+## The manager
+
+Queues, passes, requests and the election have the names that controller-runtime and client-go give them. The Prometheus
+client adds what it knows of the process (`process_*`, `python_*`), and when some series began (`*_created`).
+
+{{manager}}
+
+## The agent
+
+On [a workstation](agent.md), with `--metrics-address`.
+
+{{agent}}
 """
 REASONS_TEXT = f"""{NOTE}
 # Reasons, conditions and events
@@ -385,16 +402,22 @@ def settings_page() -> str:
 
 
 def metrics_page() -> str:
-    """Every metric of the manager and of the provider."""
-    metrics = Metrics()
-    ProviderMetrics(metrics.registry)
-    metrics.registry.register(FleetCollector(list))
-    lines = ["| Metric | Type | Meaning |", "|---|---|---|"]
-    for family in sorted(metrics.registry.collect(), key=lambda family: family.name):
-        if not family.name.startswith(("process_", "python_")):
-            name = f"{family.name}_total" if family.type == "counter" else family.name
-            lines.append(f"| `{name}` | {family.type} | {family.documentation} |")
-    return METRICS_TEXT.format(table="\n".join(lines))
+    """Every metric of the manager and of the agent."""
+    metrics = catalog()
+    machines = [metric for metric in metrics if metric.labels[:1] == ("group",)]
+    return METRICS_TEXT.format(
+        machines=_metrics(machines),
+        manager=_metrics(metric for metric in metrics if metric not in machines),
+        agent=_metrics(Described(*figure) for figure in FIGURES),
+    )
+
+
+def _metrics(metrics: Iterable[Described]) -> str:
+    lines = ["| Metric | Type | Labels | Meaning |", "|---|---|---|---|"]
+    for metric in metrics:
+        labels = ", ".join(f"`{label}`" for label in metric.labels) or "none"
+        lines.append(f"| `{metric.name}` | {metric.type} | {labels} | {metric.meaning} |")
+    return "\n".join(lines)
 
 
 def rendered() -> dict[str, str]:

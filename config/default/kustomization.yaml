@@ -17,5 +17,6 @@ resources:
 #   - ../components/cluster-api
 #   - ../components/notify
 #   - ../components/page
+#   - ../components/grafana
 #   - ../components/wake-on-lan
 #   - ../prometheus

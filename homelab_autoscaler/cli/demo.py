@@ -10,6 +10,7 @@ import typer
 
 from homelab_autoscaler.cli.app import single
 from homelab_autoscaler.cli.failure import UsageError
+from homelab_autoscaler.cli.listening import check_free
 from homelab_autoscaler.cli.simulation import simulation
 
 DEFAULT_FACTOR: Final = 20.0
@@ -41,6 +42,9 @@ def demo(
     seed: Annotated[
         int | None, typer.Option(help="Of the moments of the kills, to repeat a day.", show_default="chosen")
     ] = None,
+    metrics_address: Annotated[
+        str, typer.Option(help="Where the manager answers /metrics, like 127.0.0.1:8080.", show_default="nowhere")
+    ] = "",
     keep: Annotated[bool, typer.Option("--keep", help="Leave everything running at the end, to play with.")] = False,
     data_dir: Annotated[
         Path | None,
@@ -61,13 +65,16 @@ def demo(
         )
     if reclaim and kills:
         raise UsageError("--reclaim and --kills do not go together: its story takes the time of each step")
+    if metrics_address:
+        check_free("--metrics-address", metrics_address)
+    how = {"time_factor": factor, "kills": kills, "seed": seed, "metrics_address": metrics_address}
     if schedule or reclaim:
-        options = simulation("demo.script").ScriptOptions(time_factor=factor, kills=kills, seed=seed)
+        options = simulation("demo.script").ScriptOptions(**how)
         story = simulation("demo.night").Night if schedule else simulation("demo.evening").Evening
         script = partial(story, options)
     else:
         day = simulation("demo.day")
-        options = day.DayOptions(machines=machines or MACHINES, time_factor=factor, kills=kills, seed=seed)
+        options = day.DayOptions(machines=machines or MACHINES, **how)
         script = partial(day.Day, options)
     simulation("demo.stage").play(script, time_factor=factor, keep=keep, data_dir=data_dir)
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api.meta import parse_duration
-from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.cluster import check_cluster, cluster_config
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.cli.listening import check_free
@@ -17,7 +16,7 @@ from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.version import package_version
 from homelab_autoscaler.controllers.assemble import AssemblyOptions, assemble
 from homelab_autoscaler.lifecycle.job_spec import JobOptions
-from homelab_autoscaler.monitoring.fleet import FleetCollector
+from homelab_autoscaler.monitoring.assemble import add_machine_metrics
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions, ProviderServer
 from homelab_autoscaler.runtime import LeaderElectionOptions, Manager, ManagerOptions, ServerClock, run_process
@@ -143,7 +142,8 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
         watching=flags.observe,
     )
     assemble(manager, settings, assembly)
-    manager.metrics.registry.register(FleetCollector(manager.cache.lister(Node).list))
+    if flags.ports.metrics:
+        add_machine_metrics(manager, pools)
     if flags.admission.address:
         add_webhook(manager, flags.admission, policy, user, pools, own)
     # This pod may still be labelled as the leader that it was before it crashed; it is none yet.

@@ -9,6 +9,21 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+FIGURES = (
+    ("homelab_agent_request_standing", "gauge", (), "1 while a request for the machine stands on its node"),
+    ("homelab_agent_requests_total", "counter", (), "Requests for the machine that the agent wrote"),
+    ("homelab_agent_source", "gauge", ("source",), "1 for the way in which the agent notices programs, 0 for others"),
+)
+"""Name, type, labels and meaning of each. Without the Prometheus client, since the agent loads next to nothing."""
+
+
+def _exposition(figures: dict[str, float]) -> bytes:
+    lines = []
+    for name, kind, _, meaning in FIGURES:
+        lines += [f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"]
+        lines += [f"{series} {value:g}" for series, value in figures.items() if series.partition("{")[0] == name]
+    return "\n".join([*lines, ""]).encode()
+
 
 def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTPServer:
     """Answer `/metrics` on a thread of its own, until the server's `shutdown`.
@@ -28,7 +43,7 @@ def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTP
             if self.path != "/metrics":
                 self.send_error(404)
                 return
-            body = "".join(f"{name} {value:g}\n" for name, value in figures().items()).encode()
+            body = _exposition(figures())
             self.send_response(200)
             self.send_header("Content-Type", "text/plain; version=0.0.4")
             self.send_header("Content-Length", str(len(body)))

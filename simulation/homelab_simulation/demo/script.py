@@ -57,11 +57,13 @@ class ScriptOptions:
         time_factor: every wait of the model and of the simulation is divided by this.
         kills: how often the manager is killed outright meanwhile.
         seed: of the moments of the kills; chosen if None.
+        metrics_address: where the manager answers `/metrics`; "" for nowhere.
     """
 
     time_factor: float = 20.0
     kills: int = 0
     seed: int | None = None
+    metrics_address: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +214,7 @@ class Script(ABC):
                 f"--own-namespace={OWN_NAMESPACE}",
                 f"--lease-name={LEASE}",
                 "--health-address=",
-                "--metrics-address=",
+                f"--metrics-address={self._options.metrics_address}",
                 f"--time-factor={self._options.time_factor:g}",
                 *self._manager_flags,
                 *(LEASE_FLAGS if self._options.kills else ()),

@@ -16,6 +16,7 @@ COMPONENTS = [
     "components/cluster-api",
     "components/notify",
     "components/page",
+    "components/grafana",
     "prometheus",
 ]
 

@@ -1,0 +1,59 @@
+"""Every metric that a manager can tell, asked of its collectors: what page, dashboard and alerts are held against."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from prometheus_client import CollectorRegistry
+
+from homelab_autoscaler.monitoring.activity import Activity
+from homelab_autoscaler.monitoring.fleet import Fleet, FleetCollector
+from homelab_autoscaler.provider.metrics import ProviderMetrics
+from homelab_autoscaler.runtime.metrics import Metrics
+
+if TYPE_CHECKING:
+    from prometheus_client.registry import Collector
+
+
+@dataclass(frozen=True, slots=True)
+class Described:
+    """A metric, under the name of its `# TYPE` line."""
+
+    name: str
+    type: str
+    labels: tuple[str, ...]
+    meaning: str
+
+    @property
+    def series(self) -> dict[str, tuple[str, ...]]:
+        """The names by which a query finds it, each with its labels."""
+        if self.type != "histogram":
+            return {self.name: self.labels}
+        name, labels = self.name, self.labels
+        return {f"{name}_bucket": (*labels, "le"), f"{name}_count": labels, f"{name}_sum": labels}
+
+
+class _Listing(CollectorRegistry):
+    def __init__(self) -> None:
+        self.collectors: list[Collector] = []
+        super().__init__()
+
+    def register(self, collector: Collector) -> None:
+        self.collectors.append(collector)
+
+
+def catalog() -> list[Described]:
+    """All of them by name, but for what the Prometheus client tells of the process, which depends on the system."""
+    registry = _Listing()
+    Metrics(registry)
+    ProviderMetrics(registry)
+    found = []
+    for collector in (*registry.collectors, *Activity().series, FleetCollector(Fleet)):
+        for family in collector.collect():
+            name = f"{family.name}_total" if family.type == "counter" else family.name
+            # The client has no public way to the labels of a metric that has no series yet.
+            labels = getattr(family, "_labelnames", None) or getattr(collector, "_labelnames", ())
+            if not name.startswith(("process_", "python_")):
+                found.append(Described(name, family.type, tuple(labels), family.documentation))
+    return sorted(found, key=lambda metric: metric.name)

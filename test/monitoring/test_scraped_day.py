@@ -1,0 +1,165 @@
+"""A real Prometheus scrapes the day of the demo, from the manager that leads and from a standby."""
+
+import contextlib
+import json
+import math
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+import urllib.parse
+import urllib.request
+from dataclasses import dataclass
+
+import pytest
+import yaml
+from monitored import ALERTS, ROOT, RULE_FILE, choices, targets
+from partners.process import ServerProcess, answers, free_port
+from prometheus_client.parser import text_string_to_metric_families
+
+from homelab_api.v2alpha1 import Node, SlotPhase
+from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.runtime.testing import eventually
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.script import LEASE, OWN_NAMESPACE
+
+pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
+
+COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli"]
+
+
+def fetch(port, path):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=60) as answer:
+        return answer.read().decode()
+
+
+@dataclass(frozen=True)
+class Day:
+    """Ports, and when it began."""
+
+    prometheus: int
+    leader: int
+    standby: int
+    began: float
+
+    def ask(self, what, **query):
+        return json.loads(fetch(self.prometheus, f"/api/v1/{what}?{urllib.parse.urlencode(query)}"))["data"]
+
+    def now(self, expression):
+        return [float(series["value"][1]) for series in self.ask("query", query=expression)["result"]]
+
+    def ever(self, expression):
+        found = self.ask("query_range", query=expression, start=self.began, end=time.time(), step=0.25)["result"]
+        return {number for series in found for _, value in series["values"] if math.isfinite(number := float(value))}
+
+
+def start_prometheus(directory, day):
+    pods = [
+        {"targets": [f"127.0.0.1:{port}"], "labels": {"namespace": OWN_NAMESPACE, "pod": pod}}
+        for pod, port in {"leader": day.leader, "standby": day.standby}.items()
+    ]
+    config = {
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+        "rule_files": ["rules.yaml"],
+        "scrape_configs": [{"job_name": "manager", "static_configs": pods}],
+    }
+    (directory / "rules.yaml").write_text(yaml.safe_dump(RULE_FILE))
+    (directory / "prometheus.yaml").write_text(yaml.safe_dump(config))
+    flags = [
+        f"--config.file={directory / 'prometheus.yaml'}",
+        f"--storage.tsdb.path={directory / 'series'}",
+        f"--web.listen-address=127.0.0.1:{day.prometheus}",
+    ]
+
+    def scrapes():
+        with contextlib.suppress(OSError):
+            return day.now("up")
+
+    return ServerProcess(["prometheus", *flags], directory / "prometheus.log", scrapes)
+
+
+def start_standby(directory, kubeconfig, port):
+    flags = [
+        f"--kubeconfig={kubeconfig}",
+        f"--namespace={pool.NAMESPACE}",
+        f"--own-namespace={OWN_NAMESPACE}",
+        f"--lease-name={LEASE}",
+        f"--metrics-address=127.0.0.1:{port}",
+        "--health-address=",
+        "--grpc-address=",
+    ]
+    return ServerProcess([*COMMAND, "manager", *flags], directory / "standby.log", answers(port))
+
+
+@pytest.fixture(scope="module")
+def day(tmp_path_factory):
+    """At its end a slot is added that names no pool, so that there is trouble to show."""
+    directory = tmp_path_factory.mktemp("day")
+    day = Day(free_port(), free_port(), free_port(), time.time())
+    with contextlib.ExitStack() as stack:
+        stack.callback(start_prometheus(directory, day).stop)
+        flags = ["--keep", f"--data-dir={directory / 'demo'}", f"--metrics-address=127.0.0.1:{day.leader}"]
+        said = subprocess.run([*COMMAND, "demo", *flags], stdout=subprocess.PIPE, text=True, check=True).stdout
+        for pid in reversed(re.search(r"^  kill ([\d ]+)$", said, re.MULTILINE)[1].split()):
+            stack.callback(os.kill, int(pid), signal.SIGTERM)
+        place = json.loads((directory / "demo/sandbox.json").read_text())
+        stack.callback(start_standby(directory, place["kubeconfig"], day.standby).stop)
+        stray = pool.slot(9, place["bmc"])
+        stray["metadata"]["labels"] = {}
+        with connected(place["kubeconfig"], None, pool.NAMESPACE) as cluster:
+            cluster.client.create_json(Node, stray, pool.NAMESPACE)
+        eventually(lambda: day.now('ALERTS{slot="rack-9"}'), 120, what="the alert of the stray slot")
+        known = 'informer_store_objects{pod="standby",resource="nodes",group!=""} == 4'
+        eventually(lambda: day.now(known), 120, what="the standby's caches")
+        yield day
+
+
+def test_every_query_of_the_dashboard_is_answered_with_numbers(day):
+    assert [title for title, _, expression in targets() if not day.ever(expression)] == []
+    offered = {label: day.ask(f"label/{label}/values", **{"match[]": of}) for label, of in choices().items()}
+    assert offered == {"job": ["manager"], "group": [pool.GROUP]}
+
+
+def test_the_dashboard_tells_the_day_as_it_was(day):
+    panel = {title: expression for title, _, expression in targets()}
+    for title, count in {"Off": 3, "Ready": 0, "Wanted": 0, "In trouble": 1}.items():
+        eventually(lambda title=title, count=count: day.now(panel[title]) == [count], 60, what=title)
+    assert {SlotPhase.OFF, SlotPhase.READY} <= {list(SlotPhase)[int(n)] for n in day.ever(panel["Phases"])}
+    # At least: on a loaded computer the autoscaler may ask for a third machine.
+    for name in ("boot_duration_seconds_count", "drains_total", "claims_ended_total"):
+        assert max(day.ever(f"sum(homelab_autoscaler_{name})")) >= 2
+
+
+def test_a_standby_adds_nothing_to_any_sum(day):
+    families = text_string_to_metric_families(fetch(day.standby, "/metrics"))
+    ours = [s for family in families for s in family.samples if s.name.startswith("homelab") and "group" in s.labels]
+    assert {(sample.value, sample.labels.get("slot")) for sample in ours} == {(0, None)}
+
+
+def test_every_rule_is_evaluated_and_only_the_stray_slot_is_an_alert(day):
+    rules = [rule for group in day.ask("rules")["groups"] for rule in group["rules"]]
+    assert {rule["name"]: rule["health"] for rule in rules} == {rule["alert"]: "ok" for rule in ALERTS.values()}
+    assert not day.ever('ALERTS{alertstate="firing"}')
+    assert day.ever('ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="rack-9"}')
+
+
+def test_the_page_of_metrics_is_what_the_manager_tells(day):
+    page = (ROOT / "docs/metrics.md").read_text().partition("## The agent")[0]
+    rows = re.findall(r"^\| `(\w+)` \| (\w+) \| (.+?) \| (.+) \|$", page, re.MULTILINE)
+    told = {
+        family.name + ("_total" if family.type == "counter" else ""): family
+        for family in text_string_to_metric_families(fetch(day.leader, "/metrics"))
+        if not re.fullmatch(r"process_.*|python_.*|.*_created", family.name)
+    }
+    assert {name for name, *_ in rows} == told.keys()
+    for name, kind, labels, meaning in rows:
+        assert (told[name].type, told[name].documentation) == (kind, meaning)
+        assert told[name].samples or not labels.startswith("`group`"), f"the day has no series of {name}"
+        for sample in told[name].samples:
+            assert sample.labels.keys() - {"le"} == set(re.findall(r"`(\w+)`", labels)), name
+
+
+def test_promtool_finds_no_fault_with_the_metrics(day):
+    subprocess.run(["promtool", "check", "metrics"], input=fetch(day.leader, "/metrics"), text=True, check=True)
