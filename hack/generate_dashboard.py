@@ -192,7 +192,9 @@ def _panel(panel: Panel) -> JsonObject:
     return {
         "type": panel.kind,
         "title": panel.title,
-        "description": "\n\n".join(dict.fromkeys(f"`{METRICS[name].name}`: {METRICS[name].meaning}." for name in named)),
+        "description": "\n\n".join(
+            dict.fromkeys(f"`{METRICS[name].name}`: {METRICS[name].meaning}." for name in named)
+        ),
         "datasource": SOURCE,
         "targets": [
             {"refId": chr(ord("A") + n), "expr": expr, "legendFormat": legend, "instant": instant, "range": not instant}

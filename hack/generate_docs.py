@@ -152,8 +152,8 @@ alerts.
 ## Machines and pools
 
 Only the manager that leads tells of machines; the counters of a standby stay at 0. Counters restart with the manager
-unless they say otherwise: ask for their `increase`. `group` is the pool's name, and `<namespace>/<name>` where a manager
-serves every namespace. No label holds the name of a claim, a Job or a pod, or a message.
+unless they say otherwise: ask for their `increase`. `group` is the pool's name, and `<namespace>/<name>` where a
+manager serves every namespace. No label holds the name of a claim, a Job or a pod, or a message.
 
 {{machines}}
 

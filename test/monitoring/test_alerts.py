@@ -36,12 +36,20 @@ CASES = {
     # the first minute at which it fires, its labels, series that make it fire, series that do not
     "NobodyLeads": (5, {}, {LEADS("a"): "0x90"}, {LEADS("a"): "0x90", LEADS("b"): "1x90"}),
     "PassesFail": of_manager(
-        f'controller_runtime_reconcile_errors_total{{{OURS},controller="slot"}}', 16, {"controller": "slot"}, "0+60x90", "0+1x90"
+        f'controller_runtime_reconcile_errors_total{{{OURS},controller="slot"}}',
+        16,
+        {"controller": "slot"},
+        "0+60x90",
+        "0+1x90",
     ),
     "Bug": of_manager(f"controller_runtime_reconcile_panics_total{{{OURS}}}", 2, HERE, "0 0 1x90", "3x90"),
     "Blind": of_manager(f'informer_silence_seconds{{{OURS},pod="a"}}', 11, {"pod": "a"}, "0+60x90", "60x90"),
     "CertificateEnds": of_manager(
-        'homelab_autoscaler_provider_certificate_expiry_timestamp_seconds{certificate="client"}', 60, {"certificate": "client"}, f"{13 * DAY}x90", f"{15 * DAY}x90"
+        'homelab_autoscaler_provider_certificate_expiry_timestamp_seconds{certificate="client"}',
+        60,
+        {"certificate": "client"},
+        f"{13 * DAY}x90",
+        f"{15 * DAY}x90",
     ),
     "AdmissionFails": (11, {**HERE, "code": "500"}, {ADMITS(500): "0+1x90"}, {ADMITS(200): "0+1x90"}),
     **{name: of_slot(name, 0) for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "Exhausted")},
@@ -81,7 +89,10 @@ def fires(name, minute, labels):
 def scraped(metrics):
     """What is told now, as if it stayed so."""
     return {
-        sample.name + "{" + "".join(f'{key}="{value}",' for key, value in sample.labels.items()) + 'job="manager"}': f"{sample.value:f}x90"
+        sample.name
+        + "{"
+        + "".join(f'{key}="{value}",' for key, value in sample.labels.items())
+        + 'job="manager"}': f"{sample.value:f}x90"
         for sample in metrics.samples()
     }
 

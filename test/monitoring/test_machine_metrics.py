@@ -83,8 +83,8 @@ def test_a_drain_that_meets_its_limit_is_one_drain_however_many_shutdowns_fail(c
 
 def test_a_drain_of_a_machine_that_is_wanted_again_is_aborted(cluster, metrics):
     held_up(cluster)
-    cluster.claim_by_hand("again")
-    cluster.run(120)
+    again = cluster.claim_by_hand("again")
+    cluster.until("ready", lambda: cluster.phase(again) == "ready")
     assert metrics["slot_phase"] == {"pool m ready": 1}
     assert metrics["drains_total"] == {"pool aborted": 1}
     assert metrics["boot_attempts_total"] == {"pool ready": 1}, "the machine was never off"

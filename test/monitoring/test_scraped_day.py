@@ -108,8 +108,8 @@ def day(tmp_path_factory):
         stack.callback(start_standby(directory, place["kubeconfig"], day.standby).stop)
         stray = pool.slot(9, place["bmc"])
         stray["metadata"]["labels"] = {}
-        with connected(place["kubeconfig"], None, pool.NAMESPACE) as cluster:
-            cluster.client.create_json(Node, stray, pool.NAMESPACE)
+        with connected(place["kubeconfig"]) as (client, _, _):
+            client.create_json(Node, stray, pool.NAMESPACE)
         eventually(lambda: day.now('ALERTS{slot="rack-9"}'), 120, what="the alert of the stray slot")
         known = 'informer_store_objects{pod="standby",resource="nodes",group!=""} == 4'
         eventually(lambda: day.now(known), 120, what="the standby's caches")

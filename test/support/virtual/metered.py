@@ -18,9 +18,20 @@ class Metered:
         groups, slots, claims, jobs = map(operator.cache.lister, (Group, Node, NodeClaim, Job))
         activity = Activity()
         ends = Ends(
-            activity=activity, label=PoolLabel(), leads=lambda: leads, groups=groups, slots=slots, claims=claims, jobs=jobs
+            activity=activity,
+            label=PoolLabel(),
+            leads=lambda: leads,
+            groups=groups,
+            slots=slots,
+            claims=claims,
+            jobs=jobs,
         )
-        for kind, hear in {Group: ends.of_group, Node: ends.of_slot, NodeClaim: ends.of_claim, Job: ends.of_job}.items():
+        for kind, hear in {
+            Group: ends.of_group,
+            Node: ends.of_slot,
+            NodeClaim: ends.of_claim,
+            Job: ends.of_job,
+        }.items():
             operator.handlers[kind].append(("metrics", None, hear))  # as a predicate that lets nothing pass
         self.registry = CollectorRegistry()
         self.registry.register(activity)
