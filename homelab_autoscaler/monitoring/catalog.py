@@ -53,7 +53,7 @@ def catalog() -> list[Described]:
         for family in collector.collect():
             name = f"{family.name}_total" if family.type == "counter" else family.name
             # The client has no public way to the labels of a metric that has no series yet.
-            labels = getattr(family, "_labelnames", None) or getattr(collector, "_labelnames", ())
+            labels = getattr(family, "_labelnames", getattr(collector, "_labelnames", ()))
             if not name.startswith(("process_", "python_")):
                 found.append(Described(name, family.type, tuple(labels), family.documentation))
     return sorted(found, key=lambda metric: metric.name)
