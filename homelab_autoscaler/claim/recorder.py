@@ -15,6 +15,7 @@ from homelab_api.conditions import condition, merge_conditions, readable
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason
 from homelab_autoscaler.claim import events
+from homelab_autoscaler.claim.alarms import raise_alarms
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.moves import check_move
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
@@ -120,6 +121,7 @@ class ClaimRecorder:
 
     def conditions(self, claim: NodeClaim, *changes: Condition) -> NodeClaim:
         """Merge conditions; no write when nothing changes."""
+        raise_alarms(self._events, claim, changes)
         return self._write(claim, {}, changes)
 
     def committed(

@@ -11,13 +11,16 @@ from homelab_autoscaler.cli.failure import UsageError
 from homelab_autoscaler.cli.heap import return_large_blocks
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.run_manager import ElectionFlags, ManagerFlags, PortFlags, run
+from homelab_autoscaler.cli.run_notices import NoticeFlags
 from homelab_autoscaler.cli.run_webhook import AdmissionFlags
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
+from homelab_autoscaler.notices.formats import NoticeFormat
 from homelab_autoscaler.webhook.assemble import CONFIGURATION
 
 _API: Final = "API server"
 _ELECTION: Final = "Leader election"
 _PORTS: Final = "Ports"
+_NOTICES: Final = "Notices"
 _JOBS: Final = "Lifecycle Jobs"
 _ADMISSION: Final = "Admission"
 
@@ -185,6 +188,20 @@ def manager(
             rich_help_panel=_JOBS,
         ),
     ] = False,
+    notify_url: Annotated[
+        str,
+        typer.Option(
+            help="Where to post when a person is needed. It is a secret: in a pod, use the variable or the file.",
+            envvar="NOTIFY_URL",
+            rich_help_panel=_NOTICES,
+        ),
+    ] = "",
+    notify_url_file: Annotated[
+        str, typer.Option(help="File with that URL, such as a mounted Secret.", rich_help_panel=_NOTICES)
+    ] = "",
+    notify_format: Annotated[
+        NoticeFormat, typer.Option(help="What the receiver understands.", rich_help_panel=_NOTICES)
+    ] = NoticeFormat.JSON,
     observe: Annotated[
         bool,
         typer.Option(
@@ -247,6 +264,7 @@ def manager(
             cluster_api=cluster_api,
             time_factor=time_factor,
             observe=observe,
+            notices=NoticeFlags(notify_url, notify_url_file, notify_format),
             numbers=numbers,
         )
     )

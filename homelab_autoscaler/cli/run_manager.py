@@ -8,15 +8,18 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api.meta import parse_duration
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.cluster import check_cluster, cluster_config
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.cli.listening import check_free
+from homelab_autoscaler.cli.run_notices import NoticeFlags, add_notices
 from homelab_autoscaler.cli.run_webhook import AdmissionFlags, account_of, add_webhook, manager_user
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.version import package_version
 from homelab_autoscaler.controllers.assemble import AssemblyOptions, assemble
 from homelab_autoscaler.lifecycle.job_spec import JobOptions
 from homelab_autoscaler.monitoring.assemble import add_machine_metrics
+from homelab_autoscaler.notices.expiry import ExpiryWatch
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions, ProviderServer
 from homelab_autoscaler.runtime import LeaderElectionOptions, Manager, ManagerOptions, ServerClock, run_process
@@ -78,6 +81,7 @@ class ManagerFlags:
     cluster_api: bool
     time_factor: float
     observe: bool = False
+    notices: NoticeFlags = field(default_factory=NoticeFlags)
     numbers: Mapping[str, str | None] = field(default_factory=dict)
 
 
@@ -144,12 +148,16 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
     assemble(manager, settings, assembly)
     if flags.ports.metrics:
         add_machine_metrics(manager, pools)
+    add_notices(manager, flags.notices)
+    expiry = ExpiryWatch(manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor)
+    manager.add(expiry)
     if flags.admission.address:
-        add_webhook(manager, flags.admission, policy, user, pools, own)
+        expiry.add("admission", add_webhook(manager, flags.admission, policy, user, pools, own).expiry)
     # This pod may still be labelled as the leader that it was before it crashed; it is none yet.
     known.clear()
     if provider is not None:
         manager.add(provider)
+        expiry.add("the autoscaler's port", provider.expiry)
     return manager
 
 

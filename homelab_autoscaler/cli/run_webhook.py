@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_autoscaler.cli.failure import CommandError, UsageError
+from homelab_autoscaler.install.rights import PAGE_SERVICE
 from homelab_autoscaler.lifecycle.scopes import INDEX_GROUP, INDEX_NODE_NAME, INDEX_SLOT
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import ApiError, KindNotServedError
@@ -51,7 +52,9 @@ class AdmissionFlags:
         """
         return PodPolicy(
             forbidden_service_accounts=frozenset({own_account} if own_account else ()),
-            forbidden_secrets=frozenset({self.service, *(f"{grpc_service}-{role}" for role in PROVIDER_SECRETS)}),
+            forbidden_secrets=frozenset(
+                {self.service, PAGE_SERVICE, _NOTIFY_SECRET, *(f"{grpc_service}-{role}" for role in PROVIDER_SECRETS)}
+            ),
             service_accounts=self.service_accounts or None,
             secrets=self.secrets or None,
             images=self.images or None,
@@ -59,6 +62,7 @@ class AdmissionFlags:
         )
 
 
+_NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - the name under which the component `notify` mounts it
 PROVIDER_SECRETS = ("ca", "server", "client")
 """Roles of the provider's Secrets; see provider.certs."""
 
@@ -93,8 +97,8 @@ def account_of(user: str) -> str | None:
 
 def add_webhook(  # noqa: PLR0917 - each of its own type or kind
     manager: Manager, flags: AdmissionFlags, policy: PodPolicy, user: str, pools: str | None, own: str
-) -> WebhookServer:
-    """Let the manager answer admission reviews, on every replica, with certificates that stay fresh.
+) -> MountedCertificates | ManagedCertificates:
+    """Let the manager answer admission reviews, on every replica, and return its certificates, which stay fresh.
 
     Args:
         manager: its caches are registered already.
@@ -115,7 +119,7 @@ def add_webhook(  # noqa: PLR0917 - each of its own type or kind
         server.register(path, judge)
     manager.add_webhook(server)
     manager.checks.add_readyz("webhook", server.check)
-    return server
+    return certificates
 
 
 def _mounted(manager: Manager, flags: AdmissionFlags) -> MountedCertificates:

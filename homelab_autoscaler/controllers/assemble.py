@@ -222,7 +222,7 @@ class _Engine:
         watching = options.watching
         self.scopes = CachedScopes(manager.cache, self.pulse, clock, settings.off_settle, machines, watching=watching)
         self.claim_recorder = ClaimRecorder(client, recorder, clock)
-        self.slot_conditions = SlotConditions(client, clock)
+        self.slot_conditions = SlotConditions(client, clock, recorder)
         self.teller = RefusalTeller(
             refusals=self.refusals,
             slots=self.slots,

@@ -26,6 +26,7 @@ from homelab_api.v2alpha1 import (
     Reason,
     SlotCondition,
 )
+from homelab_autoscaler.claim.alarms import raise_alarms
 from homelab_autoscaler.claim.create import Request as ClaimRequest
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import expired, overdue, stuck_after
@@ -597,6 +598,7 @@ class SlotReconciler:
         soon = scope.now + timedelta(seconds=self._settings.drain_pass)
         without_device = () if scope.slot.spec.power else (SlotCondition.POWER,)
         drop = [kind for kind in (*_OWN_CONDITIONS, *without_device) if kind not in said]
+        raise_alarms(self._events, scope.slot, changes)
         if not self._reporter.pass_over(scope, changes, drop):
             this.again(soon)
         expiry = next_expiry(scope.slot.status, self._settings)

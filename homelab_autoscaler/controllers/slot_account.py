@@ -36,7 +36,7 @@ class SlotAccount:
     def __init__(self, client: Client, clock: Clock, settings: Settings, recorder: EventRecorder) -> None:
         self._client = client
         self._events = recorder
-        self._conditions = SlotConditions(client, clock)
+        self._conditions = SlotConditions(client, clock, recorder)
         self._settings = settings
 
     def keep(self, scope: SlotScope) -> bool:

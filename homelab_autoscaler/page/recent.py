@@ -10,8 +10,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.claim.whose import slot_of
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 
 if TYPE_CHECKING:
@@ -58,7 +57,7 @@ class RecentEvents:
 
     def record(self, obj: KubeObject, seen: Observation) -> None:
         """Keep an event; that of a claim, a reclaim or a schedule counts for its slot. A repetition moves it up."""
-        slot = _slot_of(obj)
+        slot = slot_of(obj)
         said = json.dumps([seen.type, seen.reason, seen.message, obj.resource.kind, obj.namespace, obj.name, slot])
         line = f"{int(seen.at.timestamp())} {said}".encode()
         with self._lock:
@@ -87,14 +86,6 @@ class RecentEvents:
     def _lines(self, key: str) -> deque[bytes]:
         block = self._slots.get(key)
         return deque(zlib.decompress(block).split(b"\n") if block else (), maxlen=KEPT)
-
-
-def _slot_of(obj: KubeObject) -> str | None:
-    if isinstance(obj, NodeClaim | NodeReclaim):
-        return obj.slot_name
-    if isinstance(obj, ScheduledMachine) and obj.spec.slot_ref is not None:
-        return obj.spec.slot_ref.name
-    return obj.name if isinstance(obj, Node) else None
 
 
 def _append(lines: deque[bytes], line: bytes) -> None:

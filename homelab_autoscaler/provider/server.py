@@ -35,6 +35,7 @@ from homelab_autoscaler.runtime.http import listen, parse_address
 if TYPE_CHECKING:
     import socket
     from collections.abc import Callable, Mapping
+    from datetime import datetime
 
     from grpclib.const import Handler
     from prometheus_client import CollectorRegistry
@@ -141,6 +142,7 @@ class ProviderServer:
         self._metrics = ProviderMetrics(registry)
         self._source = None if options.plaintext else self._material_source()
         self._credentials: Credentials | None = None
+        self._expiry: dict[str, datetime] = {}
         self._serving = threading.Event()
         self._server: GrpcServer | None = None
         self._health = ServiceStatus()
@@ -149,6 +151,10 @@ class ProviderServer:
     def port(self) -> int:
         """The port that is listened on, 0 before that."""
         return 0 if self._server is None else self._server.port
+
+    def expiry(self) -> dict[str, datetime]:
+        """Role and end of each certificate in use; none before the start, and without TLS."""
+        return self._expiry
 
     def wait_serving(self, timeout: float) -> bool:
         """Wait until calls are answered; real seconds. For tests and for starting things in order."""
@@ -219,7 +225,8 @@ class ProviderServer:
             self._credentials = Credentials(self._source.load())
         except (CertificateError, ApiError) as error:
             raise ProviderError(f"no usable certificate for the autoscaler's port {address}: {error}") from error
-        self._metrics.certificates(self._credentials.material.expiry)
+        self._expiry = self._credentials.material.expiry
+        self._metrics.certificates(self._expiry)
         return self._credentials
 
     def _listen(self) -> list[socket.socket]:
@@ -246,7 +253,8 @@ class ProviderServer:
             return
         if renewed:
             log.info("certificate renewed for new connections")
-        self._metrics.certificates(material.expiry)
+        self._expiry = material.expiry
+        self._metrics.certificates(self._expiry)
 
     def _material_source(self) -> MaterialSource:
         options = self.options

@@ -207,6 +207,7 @@ def test_a_committed_claim_whose_slot_is_gone_waits_for_a_human_and_goes_when_gi
     assert (found.phase, found.status.reason, found.committed) == ("failed", "SlotDeleted", True)
     said = cluster.condition(found, "NeedsHuman")
     assert said.reason == "SlotMissing"
+    assert cluster.reasons(claim.name).count("NeedsHuman") == 1
     assert claim.uid in said.message
     note = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}}
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(note))

@@ -179,6 +179,7 @@ def test_a_withdrawn_claim_in_doubt_ends_for_its_reason_and_says_so_itself(clust
     assert last(cluster).reason == "NodeDeleted"
     end = {entry["type"]: (entry["status"], entry["reason"]) for entry in seen[-1]["conditions"]}
     assert end["PowerUnknown"] == ("True", "ShutdownUnproven")
+    assert cluster.reasons("m").count("PowerUnknown") == 1
     assert end["MachineObservedOff"][0] == "Unknown"
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 

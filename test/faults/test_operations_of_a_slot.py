@@ -310,6 +310,7 @@ def test_shutdowns_that_nobody_asked_for_are_counted_on_the_slot_until_its_machi
     passes = cluster.operator.passes["slot"]
     cluster.run(900)
     assert made(cluster) == 3
+    assert cluster.reasons("m").count("NeedsHuman") == 1
     assert cluster.operator.passes["slot"] - passes <= 20, "it rests"
     assert {entry.name for entry in cluster.said if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
     cluster.in_loop(cluster.at("m").cut_power)

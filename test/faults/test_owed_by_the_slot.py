@@ -122,6 +122,7 @@ def test_a_debt_that_no_shutdown_pays_ends_in_doubt_and_not_in_silence(cluster):
     cluster.script("off", "m", sends=0, code=1)
     tear_away(cluster, claim)
     cluster.until("in doubt", lambda: cluster.condition(cluster.slot(), "PowerUnknown"), within=7200)
+    assert cluster.reasons("m").count("PowerUnknown") == 1
     assert debt(cluster) is None
     assert cluster.slot().status.phase == "off"
 

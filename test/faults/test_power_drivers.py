@@ -241,6 +241,7 @@ def test_a_device_that_contradicts_twice_is_said(driven):
     driven.run(300)
     assert probes(driven) == 2
     assert driven.condition(driven.slot(), SlotCondition.POWER_MISMATCH)
+    assert driven.reasons("m").count("PowerMismatch") == 1
     assert driven.phase(claim) == "ready", "nothing goes by it"
     driven.scripts.scripts.clear()
     ask(driven, "anew")

@@ -12,6 +12,7 @@ def test_a_machine_that_always_needs_a_little_longer_than_it_may_is_tried_three_
     cluster.keep_asking(1, 1700)
     assert cluster.commands() == ["on", "off"] * 3, "each failed boot is reversed once, and then nothing is sent"
     assert cluster.condition(cluster.slot(), "Exhausted")
+    assert cluster.reasons("m").count("Exhausted") == 1
     assert cluster.power() == "off"
     cluster.keep_asking(1, 2900)
     assert cluster.commands() == ["on", "off"] * 6, "after its rest the slot gets another streak, and not before"

@@ -6,7 +6,7 @@ import base64
 import ssl
 import threading
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 import structlog
@@ -72,6 +72,11 @@ class _Holder:
             raise CertificateError("there is no certificate yet")
         if not pair.valid(self._clock.now()):
             raise CertificateError(f"the certificate is valid from {pair.not_before} to {pair.not_after} only")
+
+    def expiry(self) -> dict[str, datetime]:
+        """The end of the certificate in use, under its role; empty while there is none."""
+        pair = self.pair
+        return {} if pair is None else {"server": pair.not_after}
 
     @property
     def pair(self) -> KeyPair | None:

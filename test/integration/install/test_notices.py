@@ -1,0 +1,50 @@
+"""A manager under its roles, whose machines and certificates go wrong, and a server that hears of it."""
+
+import json
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from served import inbox
+
+from homelab_autoscaler.provider.certificates import issue, make_authority
+
+pytestmark = pytest.mark.timeout(300)
+
+
+def ending_soon(folder):
+    now, life = datetime.now(UTC), timedelta(days=3)
+    pair = issue(make_authority("ours", now, life), "server", now, life, hosts=("localhost",), server=True)
+    (folder / "tls.crt").write_bytes(pair.certificate)
+    (folder / "tls.key").write_bytes(pair.key)
+    return [
+        f"--grpc-certificate={folder}/tls.crt",
+        f"--grpc-key={folder}/tls.key",
+        f"--grpc-client-authority={folder}/tls.crt",
+        f"--webhook-cert-dir={folder}",
+    ]
+
+
+def test_a_running_manager_tells_who_needs_a_person_and_keeps_the_url_to_itself(installed, pool, tmp_path):
+    stuck = installed.machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
+    dead = installed.machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
+    desk = installed.machine(pool, "desk")
+    wanted = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", desk)}
+    wanted |= {("CertificateExpiring", "admission"), ("CertificateExpiring", "the autoscaler's port")}
+    heard = []
+
+    def all_is_told():
+        while not box.empty():
+            notice = json.loads(box.next().body)
+            heard.append((notice["reason"], notice["slot"] or notice["message"].split(" of ")[1].split(" is ")[0]))
+        return wanted <= set(heard)
+
+    with inbox() as box:
+        (tmp_path / "url").write_text(box.url)
+        flags = [f"--notify-url-file={tmp_path}/url", "--max-attempts=1", "--log-level=debug"]
+        with installed.manager(*flags, *ending_soon(tmp_path)):
+            pool.reclaim(desk)
+            pool.claim(dead)
+            pool.until("all is told", all_is_told, 200)
+    assert len(heard) == len(set(heard))
+    assert "notice sent" in installed.log()
+    assert "s3cret" not in installed.log() + installed.kubectl("get", "events", "-A", "-o", "json").stdout
