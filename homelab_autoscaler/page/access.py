@@ -127,7 +127,7 @@ class TokenAccess:
         return status.user if status.authenticated else None
 
     def _allowed(self, user: JsonObject, path: str) -> bool:
-        spec = {
+        spec: JsonObject = {
             "user": user.get("username", ""),
             **{part: user[part] for part in ("uid", "groups", "extra") if part in user},
             "nonResourceAttributes": {"verb": "get", "path": path},
