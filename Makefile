@@ -47,6 +47,12 @@ test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debi
 		micromamba create -q -y -p $(TALOS) -c conda-forge --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m partners test/integration/power
 
+.PHONY: test-page
+test-page: $(STAMP) ## Open the page in Chromium (installs Debian's if there is none; SCREENSHOTS=docs writes the pictures)
+	@command -v chromium >/dev/null || { $(AS_ROOT) apt-get update -qq && \
+		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends chromium fonts-inter; } >/dev/null
+	@$(BIN)/python -m pytest -m browser test/page
+
 .PHONY: test-monitoring
 test-monitoring: $(STAMP) ## Have a real Prometheus judge metrics, dashboard and alerts (installs Debian's if there is none)
 	@{ command -v prometheus && command -v promtool; } >/dev/null || { $(AS_ROOT) apt-get update -qq && \

@@ -15,6 +15,7 @@ COMMANDS: Final = {
     "demo": "demo",
     "status": "status",
     "explain": "explain",
+    "dashboard": "dashboard",
     "doctor": "doctor",
     "rehearse": "rehearse",
     "claim": "claim",

@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.table import age
 from homelab_autoscaler.cli.unseen import warning
 from homelab_autoscaler.facts.cluster_api import explained_machine
-from homelab_autoscaler.facts.explanation import Line, explained
+from homelab_autoscaler.facts.explanation import explained
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse
 from homelab_autoscaler.lifecycle.scopes import LiveScopes
 from homelab_autoscaler.lifecycle.which_machine import Machines
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+    from homelab_autoscaler.facts.report import Line
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.schedule.of_slot import Closed
     from homelab_autoscaler.settings import Settings

@@ -12,6 +12,7 @@ from homelab_autoscaler.cli.heap import return_large_blocks
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.run_manager import ElectionFlags, ManagerFlags, PortFlags, run
 from homelab_autoscaler.cli.run_notices import NoticeFlags
+from homelab_autoscaler.cli.run_page import DEFAULT_TOLD
 from homelab_autoscaler.cli.run_webhook import AdmissionFlags
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
 from homelab_autoscaler.notices.formats import NoticeFormat
@@ -83,6 +84,21 @@ def manager(
     metrics_address: Annotated[
         str, typer.Option(help="Where /metrics answers; empty: nowhere.", rich_help_panel=_PORTS)
     ] = ":8080",
+    page_address: Annotated[
+        str | None,
+        typer.Option(
+            help="Where the page answers; empty: nowhere. Beyond loopback it has TLS and asks for tokens, which needs "
+            "the component config/components/page.",
+            rich_help_panel=_PORTS,
+            show_default=DEFAULT_TOLD,
+        ),
+    ] = None,
+    page_host: Annotated[
+        list[str] | None,
+        typer.Option(
+            help="Further name or address in the page's certificate; may be repeated.", rich_help_panel=_PORTS
+        ),
+    ] = None,
     grpc_address: Annotated[
         str, typer.Option(help="Where Cluster Autoscaler connects; empty: nowhere.", rich_help_panel=_PORTS)
     ] = ":50051",
@@ -237,6 +253,8 @@ def manager(
             ports=PortFlags(
                 health=health_address,
                 metrics=metrics_address,
+                page=page_address,
+                page_hosts=tuple(page_host or ()),
                 grpc=grpc_address,
                 grpc_service=grpc_service,
                 grpc_hosts=tuple(grpc_host or ()),

@@ -13,6 +13,7 @@ from homelab_autoscaler.cli.cluster import check_cluster, cluster_config
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.cli.listening import check_free
 from homelab_autoscaler.cli.run_notices import NoticeFlags, add_notices
+from homelab_autoscaler.cli.run_page import add_page
 from homelab_autoscaler.cli.run_webhook import AdmissionFlags, account_of, add_webhook, manager_user
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.version import package_version
@@ -48,7 +49,7 @@ class ElectionFlags:
 
 @dataclass(frozen=True, slots=True)
 class PortFlags:
-    """Where the manager listens, as typed; an empty address means nowhere."""
+    """Where the manager listens, as typed; an empty address means nowhere, None the default."""
 
     health: str
     metrics: str
@@ -59,6 +60,8 @@ class PortFlags:
     grpc_certificate: str | None = None
     grpc_key: str | None = None
     grpc_client_authority: str | None = None
+    page: str | None = None
+    page_hosts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,6 +156,9 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
     manager.add(expiry)
     if flags.admission.address:
         expiry.add("admission", add_webhook(manager, flags.admission, policy, user, pools, own).expiry)
+        add_webhook(manager, flags.admission, policy, user, pools, own)
+    if flags.ports.page != "":
+        add_page(manager, settings, flags.ports.page, own, flags.ports.page_hosts)
     # This pod may still be labelled as the leader that it was before it crashed; it is none yet.
     known.clear()
     if provider is not None:
@@ -202,6 +208,7 @@ def _places(flags: ManagerFlags) -> dict[str, str]:
     places = {
         "--health-address": ports.health,
         "--metrics-address": ports.metrics,
+        "--page-address": ports.page,
         "--grpc-address": ports.grpc,
         "--webhook-address": flags.admission.address,
     }

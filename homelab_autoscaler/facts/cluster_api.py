@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import readable
 from homelab_api.fivespot.v1alpha1 import MachineCondition
 from homelab_api.meta import format_time
-from homelab_autoscaler.facts.explanation import Line
+from homelab_autoscaler.facts.report import Line
 from homelab_autoscaler.reclaim.comeback import with_owner
 
 if TYPE_CHECKING:

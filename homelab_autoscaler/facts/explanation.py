@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -13,6 +13,7 @@ from homelab_autoscaler.claim.attempts import exhausted, exhausted_until
 from homelab_autoscaler.claim.deadlines import in_boot_window
 from homelab_autoscaler.claim.job_identity import job_type
 from homelab_autoscaler.controllers import slot_checks
+from homelab_autoscaler.facts.report import Line
 from homelab_autoscaler.facts.snapshot import only_watched
 from homelab_autoscaler.lifecycle import words
 from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules, drain_since
@@ -20,8 +21,6 @@ from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.phase import Operation, fires, row
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.scope import SlotScope
@@ -46,21 +45,8 @@ _EXITS: Final = {
 """What a person can do in each row of the law."""
 
 
-@dataclass(frozen=True, slots=True)
-class Line:
-    """One fact.
-
-    Attributes:
-        at: the instant at which a wait ends; who shows it knows how far off that is.
-    """
-
-    title: str
-    text: str
-    at: datetime | None = None
-
-
 def explained(scope: SlotScope, settings: Settings, hours: str = "", closed: Closed | None = None) -> list[Line]:
-    """The facts, the row, what goes on and what ends it; the last line is what a person can do.
+    """The facts, the row, what goes on and what ends it, and what a person can do.
 
     Args:
         scope: the slot and all that decides about it.
@@ -95,6 +81,17 @@ def explained(scope: SlotScope, settings: Settings, hours: str = "", closed: Clo
         *_waits(scope, settings),
         Line("you can", _exit(scope, found.number, closed)),
     ]
+
+
+def commands(scope: SlotScope, closed: Closed | None) -> tuple[str, ...]:
+    """Lines for a shell: those that "you can" names, and what else makes sense now."""
+    slot = scope.slot
+    named = re.findall(
+        r"homelab-autoscaler \w+ [\w.-]+(?: --force)?", _exit(scope, row(scope.law_input()).number, closed)
+    )
+    verbs = ("explain",) if scope.held or slot.marked or not scope.has_owner else ("reclaim", "explain")
+    lines = (*named, *(f"homelab-autoscaler {verb} {slot.name}" for verb in verbs))
+    return tuple(f"{line} -n {slot.namespace}" for line in lines)
 
 
 def _exit(scope: SlotScope, number: int, closed: Closed | None) -> str:

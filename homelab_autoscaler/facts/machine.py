@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
@@ -57,7 +57,7 @@ class Machine:
 
     @property
     def version(self) -> Hashable:
-        """Equal as long as nothing of it changes but the time. The pool's counters are not of it."""
+        """Equal as long as nothing of it changes, within one minute of the clock. The pool's counters are not of it."""
         parts = (self.slot, self.reclaim, self.node, *self.claims, *self.jobs, *self.schedules)
         pool = self.group.metadata if self.group else None
         return (
@@ -66,6 +66,7 @@ class Machine:
             self.rivals,
             self.guests,
             self.unread,
+            self.at.timestamp() // 60,
         )
 
 
@@ -101,6 +102,16 @@ def machines(snapshot: Snapshot) -> list[Machine]:
             )
         )
     return found
+
+
+def machine_named(snapshot: Snapshot, namespace: str, name: str) -> Machine | None:
+    """The one of that slot; None if there is no such slot."""
+    slot = next((slot for slot in snapshot.slots if (slot.name, slot.namespace) == (name, namespace)), None)
+    if slot is None:
+        return None
+    node = slot.spec.kubernetes_node_name
+    near = replace(snapshot, slots=tuple(other for other in snapshot.slots if other.spec.kubernetes_node_name == node))
+    return next(machine for machine in machines(near) if machine.slot is slot)
 
 
 def _index(objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[str, list[T]]:

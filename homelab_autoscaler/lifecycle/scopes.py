@@ -79,7 +79,7 @@ class Scopes(Protocol):
         """The scope of a slot; None if there is no such slot."""
 
 
-def _read_pulse(pulse: KubeletPulse, owner: NodeClaim | None, node: CoreNode | None) -> Pulse:
+def read_pulse(pulse: KubeletPulse, owner: NodeClaim | None, node: CoreNode | None) -> Pulse:
     """The kubelet is asked only where somebody looks at the answer: nobody wants the machine, or a ready claim does.
 
     Never where the node is Ready. A machine that is off and nobody's has no request at rest.
@@ -132,7 +132,7 @@ class CachedScopes:
             reclaim=self._reclaims.get(name, namespace),
             node=node,
             jobs=tuple(self._jobs.by_index(INDEX_SLOT, f"{namespace}/{name}")),
-            pulse=_read_pulse(self._pulse, owner, node),
+            pulse=read_pulse(self._pulse, owner, node),
             now=self._clock.now(),
             off_settle=self._off_settle,
             which=self._machines.judge(slot, node),
@@ -190,7 +190,7 @@ class LiveScopes:
             claims=claims,
             node=node,
             jobs=tuple(jobs),
-            pulse=_read_pulse(self._pulse, owner, node),
+            pulse=read_pulse(self._pulse, owner, node),
             reclaim=self._optional(NodeReclaim, name, namespace),
             now=self._clock.now(),
             off_settle=self._off_settle,

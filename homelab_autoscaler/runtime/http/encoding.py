@@ -24,9 +24,14 @@ def encode(request: Request, body: bytes) -> tuple[int, bytes, dict[str, str]]:
     headers = {"ETag": f"W/{tag}", "Vary": "Accept-Encoding"}
     if {tag, f"w/{tag}", "*"} & _listed(request, "if-none-match"):
         return HTTPStatus.NOT_MODIFIED, b"", headers
-    if len(body) >= _WORTH_COMPRESSING and any(map(_GZIP.fullmatch, _listed(request, "accept-encoding"))):
+    if len(body) >= _WORTH_COMPRESSING and accepts_gzip(request):
         return HTTPStatus.OK, zlib.compress(body, _LEVEL, _GZIP_FRAME), headers | {"Content-Encoding": "gzip"}
     return HTTPStatus.OK, body, headers
+
+
+def accepts_gzip(request: Request) -> bool:
+    """Whether the client takes a compressed body."""
+    return any(map(_GZIP.fullmatch, _listed(request, "accept-encoding")))
 
 
 def _listed(request: Request, header: str) -> set[str]:

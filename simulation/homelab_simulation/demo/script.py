@@ -18,7 +18,9 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
 from homelab_autoscaler.cli.cluster import cluster_config
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition, Namespace
+from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.facts.snapshot import Snapshot, take
+from homelab_autoscaler.page.access import DASHBOARD
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
@@ -83,12 +85,14 @@ class Outcome:
     Attributes:
         leading_after: seconds from starting the manager's process until it led.
         manager_peak: greatest resident memory of the manager, in MiB.
+        page: the address of the manager's page.
     """
 
     place: Place
     snapshot: Snapshot
     leading_after: float
     manager_peak: float
+    page: str
 
 
 class Script(ABC):
@@ -149,10 +153,13 @@ class Script(ABC):
         client = Client(config, self._clock, transport=transport)
         try:
             self._apply_definitions(client)
-            leading_after = self._start_manager(client, place)
+            address = f"127.0.0.1:{free_port()}"
+            leading_after = self._start_manager(client, place, address)
+            page = f"http://{address}{DASHBOARD}"
+            self._screen.say(f"in a browser: {page}")
             self.play(client, place)
             manager = self._children.named("manager")
-            return Outcome(place, self._look(client), leading_after, peak_memory(manager.pid))
+            return Outcome(place, self._look(client), leading_after, peak_memory(manager.pid), page)
         finally:
             client.close()
 
@@ -201,7 +208,7 @@ class Script(ABC):
             START_WITHIN,
         )
 
-    def _start_manager(self, client: Client, place: Place) -> float:
+    def _start_manager(self, client: Client, place: Place, page: str) -> float:
         self._screen.step("Start the manager, a process of its own that speaks HTTP to the control plane")
         body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OWN_NAMESPACE}}
         client.create_json(Namespace, body, None)
@@ -214,6 +221,7 @@ class Script(ABC):
                 f"--own-namespace={OWN_NAMESPACE}",
                 f"--lease-name={LEASE}",
                 "--health-address=",
+                f"--page-address={page}",
                 f"--metrics-address={self._options.metrics_address}",
                 f"--time-factor={self._options.time_factor:g}",
                 *self._manager_flags,

@@ -88,4 +88,5 @@ def _tell_kept(
     console.print("\nEverything is still running. Look at it with kubectl:")
     for line in (f"export KUBECONFIG={outcome.place.kubeconfig}", *commands):
         console.print(f"  {line}", soft_wrap=True, highlight=False)
+    console.print(f"Or in a browser: {outcome.page}", soft_wrap=True, highlight=False)
     console.print(f"Logs are in {directory}. Stop it with:\n  kill {pids}", soft_wrap=True, highlight=False)

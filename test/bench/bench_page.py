@@ -1,0 +1,141 @@
+"""The page of a manager over 1,000 slots: how fast, how large, and what 20 readers do to a boot.
+
+Run: python test/bench/bench_page.py [slots]. Each slot is off, with a day of phases and a month of energy behind it.
+Each reader has connections of its own and does what the page's script does. Boots with and without readers take turns.
+Prints a table with bars; asserts nothing.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import runpy
+import socket
+import statistics
+import sys
+import tempfile
+import threading
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from observed.cluster import ObservedCluster, free_port, instant, ours, slot_of, until
+from observed.table import Bar, show
+
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.processes import Children
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+history = runpy.run_path(str(Path(__file__).parents[1] / "support" / "shown.py"))["history"]
+
+READERS = 20
+ROUNDS = 4
+BOOTS = 4
+BARS = {
+    "cold_first": Bar("the very first page: first byte", 150, "ms"),
+    "cold_last": Bar("the very first page: last byte", None, "ms"),
+    "first": Bar("later pages: first byte, median", 150, "ms"),
+    "last": Bar("later pages: last byte, median", None, "ms"),
+    "size": Bar("compressed", 300, "KB"),
+    "summary": Bar("/api/v1/summary", None, "ms"),
+    "release_0": Bar("claim -> startup Job released, median, no reader", None, "ms"),
+    f"release_{READERS}": Bar(f"the same with {READERS} readers", None, "ms"),
+    "ready_0": Bar("claim -> ready, median, no reader", None, "ms"),
+    f"ready_{READERS}": Bar(f"the same with {READERS} readers", None, "ms"),
+    "unseen": Bar("resident memory before the first page", 110, "MiB"),
+    "seen": Bar("resident memory after it", None, "MiB"),
+    "highest": Bar("resident memory, highest", None, "MiB"),
+}
+
+
+class Shown(ObservedCluster):
+    """A pool that is looked at."""
+
+    def measure(self, size: int) -> dict[str, float]:
+        """Every figure of the table."""
+        slots, self.port = [f"w{number:04}" for number in range(size)], free_port()
+        self._declare(slots)
+        self.start_manager(f"--page-address=127.0.0.1:{self.port}")
+        self.until_quiet()
+        found = {"unseen": self.status("VmRSS") / 1024}
+        found["cold_first"], found["cold_last"], found["size"] = self._load()
+        found["seen"] = self.status("VmRSS") / 1024
+        times: dict[str, list[float]] = {}
+        for _ in range(9):
+            time.sleep(1.1)
+            for key, value in zip(("first", "last"), self._load(), strict=False):
+                times.setdefault(key, []).append(value)
+        for readers in (0, READERS) * ROUNDS:
+            with contextlib.ExitStack() as stack:
+                for _ in range(readers):
+                    stack.enter_context(self._reader())
+                for _ in range(BOOTS):
+                    for key, value in self._boot(slots.pop(0)).items():
+                        times.setdefault(f"{key}_{readers}", []).append(value)
+        found |= {"summary": self._load("/api/v1/summary")[1], "highest": self.status("VmHWM") / 1024}
+        return found | {key: statistics.median(values) for key, values in times.items()}
+
+    def _declare(self, slots: list[str]) -> None:
+        metal = {"capacity": pool.MACHINE, "behaviour": {"boot_seconds": 1.0, "firmware_delay": 0.05}}
+        self.start_control_plane([{"name": name, **metal} for name in slots[: 2 * ROUNDS * BOOTS]])
+        self.client.create_json(Group, pool.group(len(slots), 1.0), pool.NAMESPACE)
+        for number, name in enumerate(slots):
+            slot = self.client.create_json(Node, slot_of(name), pool.NAMESPACE)
+            shift = number % 97 / 20
+            status = history(datetime.now(UTC), [(22 - shift, 15), (12, 2 + shift)], "off", 50 + number % 90)
+            del status["recentTransitions"][0]  # It would expire in the middle, and cost a write.
+            self.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+
+    def _load(self, path: str = "/dashboard") -> tuple[float, float, float]:
+        """Milliseconds until the first and the last byte of the body, and its kilobytes."""
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
+            begun = time.perf_counter()
+            connection.request("GET", path, headers={"Accept-Encoding": "gzip"})
+            answer = connection.getresponse()
+            answer.read(1)
+            first, size = time.perf_counter(), len(answer.read()) + 1
+            return (first - begun) * 1000, (time.perf_counter() - begun) * 1000, size / 1000
+
+    @contextlib.contextmanager
+    def _reader(self) -> Iterator[None]:
+        def follow() -> None:
+            with contextlib.suppress(ConnectionError), stream.makefile("rb") as lines:
+                for number, line in enumerate(line for line in lines if line.startswith(b"data:")):
+                    if number and b'"parts": null' in line:
+                        self._load()
+
+        self._load()
+        with socket.create_connection(("127.0.0.1", self.port)) as stream:
+            stream.sendall(b"GET /dashboard/stream HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            thread = threading.Thread(target=follow, daemon=True)
+            thread.start()
+            yield
+            stream.shutdown(socket.SHUT_RDWR)
+            thread.join()
+
+    def _boot(self, name: str) -> dict[str, float]:
+        time.sleep(1.1)
+        revision, spec = self.revision(), {"slotRef": {"name": name}, "call": "Manual", "group": pool.GROUP}
+        self.client.create_json(NodeClaim, {"metadata": {"name": f"{name}-asked"}, "spec": spec}, pool.NAMESPACE)
+        until(lambda: self.client.get(Node, name, pool.NAMESPACE).status.phase == "ready", every=0.2)
+        made, *writes = (write for write in self.writes(revision) if write["name"].startswith(name))
+        return {
+            key: (next(instant(one) for one in writes if ours(one) and field in one["fields"]) - instant(made)) * 1000
+            for key, field in (("release", "spec.suspend"), ("ready", "status.readyAt"))
+        }
+
+
+def main() -> int:
+    """Measure, and print the table."""
+    size = int(sys.argv[1]) if sys.argv[1:] else 1000
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+        show(BARS, [f"{size:,} slots"], [Shown(Path(name), children).measure(size)])
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

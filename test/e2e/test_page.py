@@ -1,0 +1,40 @@
+import re
+
+import pytest
+from shown import opened, read
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.mark.timeout(300)
+def test_a_leader_and_a_standby_on_one_host_both_show_a_boot(stand, wait_until):
+    def origin(child):
+        told = wait_until(lambda: stand.children.check() or re.search(r'(localhost:\d+)"', child.log.read_text()))
+        return f"http://{told[1]}"
+
+    leader = origin(stand.children.named("manager"))
+    # It must not take the lead from one that is only slow.
+    held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
+    stand.apply({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "held"}, "spec": held})
+    standby = origin(
+        stand.children.start("standby", stand.manager_arguments("--lease-name=held", "--lease-duration=1h"))
+    )
+    with opened(f"{standby}/dashboard/stream") as stream:
+        stand.cli("claim", "rack-1")
+        assert any(b"phase ready" in line for line in stream)
+    assert "does not lead" in read(standby)
+    assert read(f"{standby}/api/v1/summary").items() >= {"on": 1, "wanted": 1, "free": 2, "leading": False}.items()
+
+    def the_leader_tells_it_all():
+        found = read(f"{leader}/api/v1/machines/default/rack-1")
+        return found if found["machine"]["phase"] == "ready" and found["jobs"][0]["end"] else None
+
+    machine = wait_until(the_leader_tells_it_all)
+    assert machine["machine"]["why"] == "asked for by hand", "a manager watches no pods, and does not say 0"
+    assert machine["jobs"][0]["end"].startswith("on")
+    assert [boot["ready"] for boot in machine["boots"]] == [True]
+    assert "NodeClaim" in {event["kind"] for event in machine["events"]}
+    page = read(f"{leader}/dashboard/machines/default/rack-1")
+    assert "10 min ago" in page
+    assert "recorded by this manager since" in page
+    assert "does not lead" not in page
