@@ -156,7 +156,6 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
     manager.add(expiry)
     if flags.admission.address:
         expiry.add("admission", add_webhook(manager, flags.admission, policy, user, pools, own).expiry)
-        add_webhook(manager, flags.admission, policy, user, pools, own)
     if flags.ports.page != "":
         add_page(manager, settings, flags.ports.page, own, flags.ports.page_hosts)
     # This pod may still be labelled as the leader that it was before it crashed; it is none yet.
