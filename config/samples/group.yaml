@@ -38,6 +38,12 @@ spec:
       kubernetes.io/arch: amd64
       kubernetes.io/os: linux
 
+  # For `homelab-autoscaler energy` and the page: what electricity costs, and whose midnight begins a day.
+  energy:
+    pricePerKWh: "0.32"
+    currency: EUR
+    timeZone: Europe/Berlin
+
   drain:
     timeout: 5m
     force: true

@@ -21,6 +21,7 @@ spec:
   watts:
     idle: 18
     max: 65
+    standby: 4
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Node
@@ -42,6 +43,7 @@ spec:
   watts:
     idle: 18
     max: 65
+    standby: 4
 ---
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Node
@@ -63,6 +65,7 @@ spec:
   watts:
     idle: 60
     max: 220
+    standby: 7
   # Added to the pool's labels on this machine's node.
   nodeLabels:
     example.com/disk: large

@@ -96,4 +96,5 @@ def digest(claim: NodeClaim, before: LastClaim | None, *, in_return: bool = Fals
         withdrawn_at=claim.metadata.deletion_timestamp,
         reached_ready=status.ready_at is not None,
         streak_at=streak_at,
+        energy=status.energy,
     )

@@ -21,11 +21,12 @@ from homelab_autoscaler.claim.moves import check_move
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
     from datetime import datetime
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1.energy import ClaimEnergy
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
 
@@ -33,9 +34,20 @@ _TRIES: Final = 5
 
 
 class ClaimRecorder:
-    """Writes phases, conditions and counters of claims."""
+    """Writes phases, conditions and counters of claims.
 
-    def __init__(self, client: Client, recorder: EventRecorder, clock: Clock) -> None:
+    Args:
+        used: what the machine has used for a claim up to an instant; it is written with the claim's end.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        recorder: EventRecorder,
+        clock: Clock,
+        used: Callable[[NodeClaim, datetime], ClaimEnergy | None],
+    ) -> None:
+        self._used = used
         self._client = client
         self._events = recorder
         self._clock = clock
@@ -83,6 +95,8 @@ class ClaimRecorder:
             status["readyAt"] = format_time(now)
         if to.terminal:
             status["finishedAt"] = format_time(now)
+            if (used := self._used(claim, now)) is not None:
+                status["energy"] = used.to_json()
         ready = condition(ClaimCondition.READY, to is ClaimPhase.READY, reason, message)
         over = waits_over(claim) if not to.terminal else []
         # The deadline goes next, which is a change of the spec: the status is about the claim without it.

@@ -16,6 +16,7 @@ COMMANDS: Final = {
     "status": "status",
     "explain": "explain",
     "dashboard": "dashboard",
+    "energy": "energy",
     "doctor": "doctor",
     "rehearse": "rehearse",
     "claim": "claim",

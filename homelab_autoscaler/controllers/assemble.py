@@ -52,6 +52,7 @@ from homelab_autoscaler.lifecycle.job_spec import JobOptions
 from homelab_autoscaler.lifecycle.jobs import Jobs
 from homelab_autoscaler.lifecycle.lan import INDEX_LAN, lan_of_node
 from homelab_autoscaler.lifecycle.lock import Locks
+from homelab_autoscaler.lifecycle.metering import Metering
 from homelab_autoscaler.lifecycle.monitor import OperationMonitor
 from homelab_autoscaler.lifecycle.node_marks import NodeMarks
 from homelab_autoscaler.lifecycle.outsiders import Outsiders
@@ -213,16 +214,17 @@ class _Engine:
         self.refusals = Refusals(clock, settings.finalizer_poll, settings.idle_resync)
         client.on_answer(self.refusals.heard)
         manager.cache.on_failure(self.refusals.watch_failed)
-        self.client = client
-        self.clock = clock
+        self.client, self.clock = client, clock
         self.nodes = manager.cache.lister(CoreNode)
         self.readings = Readings()
         self.pulse = KubeletPulse(client, clock, settings.lease_silence)
         machines = Machines.cached(manager.cache)
         watching = options.watching
         self.scopes = CachedScopes(manager.cache, self.pulse, clock, settings.off_settle, machines, watching=watching)
-        self.claim_recorder = ClaimRecorder(client, recorder, clock)
         self.slot_conditions = SlotConditions(client, clock, recorder)
+        pods = JobPods(client, settings)
+        self.metering = Metering(manager.cache, pods, manager.leadership)
+        self.claim_recorder = ClaimRecorder(client, recorder, clock, self.metering.used_by)
         self.teller = RefusalTeller(
             refusals=self.refusals,
             slots=self.slots,
@@ -233,7 +235,6 @@ class _Engine:
         )
         self.locks = Locks(client, clock, manager.leadership, settings.lock_timeout, settings.lock_hold_limit)
         self.jobs = Jobs(client, clock, settings)
-        pods = JobPods(client, settings)
         self.says = DeviceSays(pods)
         self.marks = NodeMarks(client)
         self.flip = Flip(client, recorder)
@@ -241,7 +242,7 @@ class _Engine:
         self.giving_back = GivingBack(client, self.marks, self.jobs, settings.return_grace)
         self.projection = Projection(client, options.agent_namespace)
         self.protection = Protection(options.own_node, options.own_pod, self.nodes.list)
-        self.reporter = Reporter(client, settings)
+        self.reporter = Reporter(client, settings, self.metering)
         volumes = Volumes(client)
         self.farewell = NodeFarewell(self.marks, volumes, recorder, settings)
         self.drainer = Drainer(client, clock, settings.drain_pass)
@@ -534,6 +535,7 @@ def _build_group_controller(manager: Manager, settings: Settings, options: Assem
         claims=engine.claims,
         nodes=manager.cache.lister(CoreNode),
         refusals=engine.refusals,
+        absences=engine.metering.absences,
         contact=options.contact,
         watching=options.watching,
     )

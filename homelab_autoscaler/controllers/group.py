@@ -23,10 +23,11 @@ from homelab_autoscaler.pool_policy import unknown_capacity
 from homelab_autoscaler.runtime import ApiError, MergePatch, Result
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import Condition, JsonObject
+    from homelab_api.v2alpha1.energy import Absence
     from homelab_autoscaler.claim.standstill import Standstill
     from homelab_autoscaler.lifecycle.refusals import Refusals
     from homelab_autoscaler.provider.contact import Contact
@@ -51,6 +52,7 @@ class GroupReconciler:
         claims: Lister[NodeClaim],
         nodes: Lister[CoreNode],
         refusals: Refusals,
+        absences: Callable[[Group], Sequence[Absence]],
         contact: Contact | None = None,
         watching: bool = False,
     ) -> None:
@@ -64,6 +66,7 @@ class GroupReconciler:
         self._claims = claims
         self._nodes = nodes
         self._refusals = refusals
+        self._absences = absences
         self._contact = contact
 
     def reconcile(self, request: Request) -> Result:
@@ -99,6 +102,8 @@ class GroupReconciler:
             "target": target,
             "health": _health(slots, claims).value,
         }
+        if away := self._absences(group):
+            status["managerAway"] = [gap.to_json() for gap in away]
         before = group.status.target
         if before is not None and before != target:
             status["lastScaleAt"] = format_time(self._clock.now())

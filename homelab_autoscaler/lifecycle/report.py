@@ -11,13 +11,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without
-from homelab_autoscaler.phase import derive, expire, record
+from homelab_autoscaler.phase import derive, expire, record, record_energy
 from homelab_autoscaler.runtime import ConflictError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from homelab_api.meta import Condition, JsonObject
+    from homelab_autoscaler.lifecycle.metering import Metering
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
@@ -26,7 +27,8 @@ if TYPE_CHECKING:
 class Reporter:
     """Writes Node.status of slots, except lastClaim."""
 
-    def __init__(self, client: Client, settings: Settings) -> None:
+    def __init__(self, client: Client, settings: Settings, metering: Metering) -> None:
+        self._metering = metering
         self._client = client
         self._settings = settings
 
@@ -69,6 +71,8 @@ class Reporter:
         kept = without(slot.status.conditions, *drop)
         merged = merge_conditions(kept, changes, scope.now)
         status = dict(fields)
+        if "phase" in fields or "powerState" in fields:
+            status |= record_energy(slot, self._metering.sight(scope))
         if merged != slot.status.conditions:
             status["conditions"] = [entry.to_json() for entry in merged]
         if slot.status.observed_generation != slot.metadata.generation:

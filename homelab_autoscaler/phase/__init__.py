@@ -1,10 +1,11 @@
 """Pure functions: from what was read of a slot to what it reports, which state its machine is in, and what fires.
 
 Nothing here reads a clock, a cache or a file, and nothing here acts. `input` is what the law may look at, `law` the
-table, `usable` what a node says, `owner` which claim speaks for a slot, `history` the report's own record.
+table, `usable` what a node says, `owner` which claim speaks for a slot, `history` the report's own record,
+with `stretch` and `booking` for its energy.
 """
 
-from homelab_autoscaler.phase.history import HistoryLimits, expire, next_expiry, record
+from homelab_autoscaler.phase.history import HistoryLimits, expire, next_expiry, record, record_energy
 from homelab_autoscaler.phase.input import ClaimFact, ClaimKind, Input
 from homelab_autoscaler.phase.law import (
     LAW,
@@ -45,6 +46,7 @@ __all__ = [
     "owning_claim",
     "power",
     "record",
+    "record_energy",
     "row",
     "state",
     "unusable",

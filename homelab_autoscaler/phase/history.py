@@ -1,8 +1,9 @@
 """The report's own history, and its only writer.
 
-A slot's phase, the claim shown beside it, `previousPhase`, `lastTransitionTime`, the display ring and the ledger of
-boots are written through this module alone, by the passes that own a phase write and by the pass that the window's
-end schedules. Nothing reads any of it to decide (state management, "The observability fields").
+A slot's phase, the claim shown beside it, `previousPhase`, `lastTransitionTime`, the display ring, the ledger of
+boots and the energy record are written through this module alone, by the passes that own a phase write and by the pass
+that the window's end schedules.
+Nothing reads any of it to decide (state management, "The observability fields").
 
 The ring is bounded for display (rows and window, in the order of the writes). Counts come from the ledger and never
 through the ring: a bound that a count is read through would be a bound on the count.
@@ -15,9 +16,12 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, SlotPhase, SlotStatus, SlotTransition
+from homelab_autoscaler.phase.booking import advance
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.phase.booking import Sight
     from homelab_autoscaler.phase.input import ClaimFact
 
 _BOOTS_FROM: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
@@ -86,6 +90,15 @@ def record(  # noqa: PLR0917 - the order of a sentence: this status became that 
         ledger.append(at)
         fields["activationsTotal"] = status.activations_total + 1
     return fields | _ledger_fields(status, ledger[-limits.history_ledger :])
+
+
+def record_energy(slot: Node, sight: Sight) -> JsonObject:
+    """The field of a status merge patch that carries the energy record on; empty when it stays as it is.
+
+    Only for a write that changes phase or power, and that is bound to the slot as it was read.
+    """
+    after = advance(slot, sight)
+    return {} if after is None else {"energy": after.to_replacement()}
 
 
 def expire(status: SlotStatus, now: datetime, limits: HistoryLimits) -> JsonObject:

@@ -69,6 +69,13 @@ def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(clu
         {"lastClaim": None},
         {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownUnproven"}]},
         {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7},
+        {"energy": {"open": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
+        {
+            "energy": {
+                "open": {"from": "9999-12-31T23:59:59Z", "source": None},
+                "days": [{"date": "not a date", "onSeconds": 1, "joules": 1, "measured": True}],
+            }
+        },
     ],
     ids=" ".join,
 )

@@ -39,7 +39,7 @@ def alone(cluster):
     cluster.run(1)
     cluster.kill()
     return cluster.claim_by_hand("mine"), ClaimRecorder(
-        cluster.client, Recorder(cluster.clock, cluster.said), cluster.clock
+        cluster.client, Recorder(cluster.clock, cluster.said), cluster.clock, lambda *_: None
     )
 
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 DAYS_KEPT: Final = 31
+ABSENCES_KEPT: Final = 32
 
 Count: TypeAlias = Annotated[int, Bounds(minimum=0)]
 

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.meta import Conditions, Duration, KubeModel, KubeObject, ResourceInfo, Time
 from homelab_api.schema import POSITIVE_DURATION, Bounds, Fraction, Labels, ListKind, Quantities, Rule, at_most
-from homelab_api.v2alpha1.energy import Absence, Tariff
+from homelab_api.v2alpha1.energy import ABSENCES_KEPT, Absence, Tariff
 from homelab_api.v2alpha1.vocabulary import GroupHealth
 
 DEFAULT_READINESS_TAINTS = (
@@ -127,7 +127,7 @@ class GroupStatus(KubeModel):
     """When the target last changed."""
     last_scale_action: Annotated[str | None, Bounds(max_length=256)] = None
     """What that change was."""
-    manager_away: Annotated[list[Absence] | None, ListKind("atomic"), Bounds(max_items=32)] = None
+    manager_away: Annotated[list[Absence] | None, ListKind("atomic"), Bounds(max_items=ABSENCES_KEPT)] = None
     """The last times in which no manager led, oldest first. The energy report counts them as unknown."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the pool; see docs/reasons."""

@@ -110,6 +110,11 @@ class SlotSpec(KubeModel):
         return self.power.timeout_of(self.power.startup) if self.power is not None else DEFAULT_TIMEOUT
 
     @property
+    def may_meter(self) -> bool:
+        """Whether the machine is switched on by a device that may keep a total of its energy."""
+        return self.power is not None and self.power.startup is not None and self.power.startup.plug is not None
+
+    @property
     def startup_kept(self) -> int:
         """Seconds for which the startup Job is kept when it has ended."""
         return self.startup_pod_spec.ttl_seconds_after_finished if self.startup_pod_spec else DRIVER_JOB_KEPT

@@ -176,6 +176,7 @@ class LeaderElector:
         if not mine:
             spec["acquireTime"] = format_micro_time(now)
             spec["leaseTransitions"] = (lease.spec.lease_transitions or 0) + 1
+            self.leadership.vacant_since = lease.spec.renew_time
         try:
             taken = self._patch(lease, spec)
         except (ConflictError, NotFoundError):

@@ -6,6 +6,8 @@ import threading
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_autoscaler.runtime.clock import Clock
 
 
@@ -23,10 +25,17 @@ class Leadership:
     What must not happen twice needs a fence of its own: deterministic names, preconditions, or a lock that carries
     `identity` and `transitions`, which grows with every change of the leader of one Lease, and names that Lease
     (`lease_uid`): numbers of two Leases, also of one that was deleted and made anew, cannot be compared.
+
+    Attributes:
+        since: when this process began to lead; until then, when it was started.
+        vacant_since: when the leader before it last renewed the lease, by that one's clock; None if there was none.
+            Both are for reports, and no election goes by them.
     """
 
     def __init__(self, clock: Clock, identity: str, renew_deadline: float | None) -> None:
         self.identity = identity
+        self.since = clock.now()
+        self.vacant_since: datetime | None = None
         self._clock = clock
         self._renew_deadline = renew_deadline
         self._lock = threading.Lock()

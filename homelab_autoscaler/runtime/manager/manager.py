@@ -210,6 +210,7 @@ class Manager:
             self._elections.start()
 
     def _lead(self) -> None:
+        self.leadership.since = self.clock.now()
         self._leaders.start()
 
     def _wait(self, stop: StopSignal) -> None:

@@ -16,6 +16,8 @@ GROUP: Final = "rack"
 API: Final = f"{names.GROUP}/v2alpha1"
 CREDENTIALS: Final = "bmc"
 MACHINE: Final = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+WATTS: Final = {"idle": 95, "max": 240, "standby": 6}
+TARIFF: Final = {"pricePerKWh": "0.32", "currency": "EUR"}
 _POD_CPU: Final = "3"
 """More than half a machine: each pod needs one of its own."""
 
@@ -47,6 +49,7 @@ def group(machines: int, time_factor: float) -> JsonObject:
             "nodeReadinessTaints": [],
             "template": {"capacity": MACHINE, "labels": {"kubernetes.io/os": "linux"}},
             "drain": {"timeout": seconds(300 / time_factor), "force": True},
+            "energy": TARIFF,
         },
     }
 
@@ -62,6 +65,7 @@ def slot(number: int, bmc: str) -> JsonObject:
             "kubernetesNodeName": name,
             "power": power(name, bmc),
             "pricing": {"hourlyRate": f"0.0{number}"},
+            "watts": WATTS,
         },
     }
 

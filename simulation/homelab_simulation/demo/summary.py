@@ -16,6 +16,7 @@ from rich.table import Table
 from rich.text import Text
 
 from homelab_autoscaler.cli.table import PHASE_STYLES
+from homelab_autoscaler.facts.energy import Period, of_slot, together
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.facts.snapshot import Snapshot
     from homelab_simulation.demo.script import Outcome, Place
 
 _WIDTH: Final = 46
@@ -117,6 +119,7 @@ def report(outcome: Outcome, time_factor: float) -> RenderableType:
         ),
         timeline(outcome.snapshot.slots),
         power_commands(outcome.place),
+        energy(outcome.snapshot, time_factor),
         Text.assemble(("API writes of the manager", "bold"), ("  without Lease renewals and Events", "dim")),
         Text(", ".join(f"{name} {count}" for name, count in writes.most_common()) + f": {writes.total()} in all"),
         Text(""),
@@ -124,6 +127,22 @@ def report(outcome: Outcome, time_factor: float) -> RenderableType:
             ("Manager", "bold"),
             f"  led {outcome.leading_after:.1f} s after its start, {outcome.manager_peak:.0f} MiB resident at most",
         ),
+    )
+
+
+def energy(snapshot: Snapshot, time_factor: float) -> Text:
+    """What the slots' records say, for the model's times."""
+    pools = {group.name: group for group in snapshot.groups}
+    # Not today alone: the demo may run through midnight.
+    used = together([of_slot(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots]).periods[Period.WEEK]
+    hours, kwh, cost, saved = (
+        (value or 0) * time_factor for value in (used.on_hours, used.kwh, used.cost, used.saved_kwh)
+    )
+    return Text.assemble(
+        ("Energy", "bold"),
+        (f"  {used.source}, for the model's times\n", "dim"),
+        f"{hours * 60:.0f} minutes on, {kwh * 1000:.0f} Wh, {cost:.3f} {used.currency}; "
+        f"{saved * 1000:.0f} Wh saved against always on\n",
     )
 
 

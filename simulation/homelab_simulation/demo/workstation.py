@@ -49,7 +49,12 @@ def group() -> JsonObject:
         "apiVersion": pool.API,
         "kind": "Group",
         "metadata": {"name": _GROUP, "namespace": pool.NAMESPACE},
-        "spec": {"minSize": 0, "maxSize": 1, "template": {"capacity": pool.MACHINE}},
+        "spec": {
+            "minSize": 0,
+            "maxSize": 1,
+            "template": {"capacity": pool.MACHINE},
+            "energy": {**pool.TARIFF, "timeZone": str(ZONE)},
+        },
     }
 
 
@@ -62,6 +67,7 @@ def slot(bmc: str) -> JsonObject:
         "spec": {
             "kubernetesNodeName": NAME,
             "power": pool.power(NAME, bmc),
+            "watts": pool.WATTS,
         },
     }
 

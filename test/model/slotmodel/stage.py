@@ -147,6 +147,8 @@ class StageClock:
 class StageLeadership:
     """The lease as this process knows it."""
 
+    since, vacant_since = NOW, None
+
     def __init__(self, stage):
         self._stage = stage
 

@@ -280,7 +280,11 @@ def _slot(body):
     status = body.get("status", {})
     kept = {"conditions": _conditions(status, keep=VISIBLE)}
     if status.get("lastClaim"):
-        last = {key: value for key, value in status["lastClaim"].items() if key not in ("deadlineAt", "requestedAt")}
+        last = {
+            key: value
+            for key, value in status["lastClaim"].items()
+            if key not in ("deadlineAt", "requestedAt", "energy")
+        }
         kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, streakAt=6), "withdrawnAt")
     metadata = body["metadata"]
     annotations = _capped(metadata.get("annotations", {}), **{names.ANNOTATION_LOCK_TIMESTAMP: 3})
@@ -299,7 +303,7 @@ def _slot(body):
 
 
 def _claim(body):
-    status = {key: value for key, value in body.get("status", {}).items() if key != "message"}
+    status = {key: value for key, value in body.get("status", {}).items() if key not in ("message", "energy")}
     status["conditions"] = _conditions(status, timed=ClaimCondition.MACHINE_OBSERVED_OFF)
     status = _capped(status, readyAt=0, finishedAt=6, lastShutdownAttemptAt=_paused(status.get("shutdownAttempts", 0)))
     if "readyAt" in status:

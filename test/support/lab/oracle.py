@@ -37,6 +37,9 @@ _MASKS = tuple(
         r"slot .*status\.(recentTransitions.*|previousPhase)",
         # The last change of the target that a pass saw: a change and its counter-change between two passes is none.
         r"group .*status\.lastScale(At|Action)",
+        # Durations, and what follows from them; test/faults/test_energy.py judges them under faults.
+        r"(slot|claim) .*status\.(lastClaim\.)?energy.*",
+        r"group .*status\.managerAway.*",
         # Heartbeats and conditions of the kubelet.
         r"node .*status\..*",
         # The Job controller's part of a Job.

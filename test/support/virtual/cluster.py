@@ -207,13 +207,13 @@ class Cluster:
             wire.instead = self._answer_instead
         return Client(ClientConfig(host="http://virtual"), clock, transport=wire)  # type: ignore[arg-type]
 
-    def start(self) -> Operator:
-        """Begin a life of the operator, with empty caches."""
+    def start(self, vacant_since: datetime | None = None) -> Operator:
+        """Begin a life of the operator, with empty caches; `vacant_since` is what a Lease would tell it."""
         assert self.operator is None, "one at a time"
         self._lives += 1
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
-        leadership = Leadership(f"manager-{self._lives}", self._lives)
+        leadership = Leadership(f"manager-{self._lives}", self._lives, self.time.now(), vacant_since)
         self.operator = Operator(
             self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.said
         )

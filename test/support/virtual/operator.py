@@ -19,6 +19,7 @@ from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from datetime import datetime
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.controllers.assemble import AssemblyOptions
@@ -56,6 +57,8 @@ class Leadership:
 
     identity: str
     transitions: int
+    since: datetime
+    vacant_since: datetime | None = None
     lease_uid: str = "lease-of-the-pool"
 
     def is_leader(self) -> bool:

@@ -32,6 +32,8 @@ FIELDS = {
     "recentActivations": {"phase/history.py"},
     "activationsTotal": {"phase/history.py"},
     "previousPhase": {"phase/history.py"},
+    "energy": {"claim/recorder.py", "phase/history.py"},  # of a claim, of a slot
+    "managerAway": {"controllers/group.py"},
     "lastClaim": {"controllers/claim.py"},
     "target": {"controllers/group.py"},
     "health": {"controllers/group.py"},

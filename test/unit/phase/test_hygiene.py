@@ -78,6 +78,11 @@ PERMITTED_REPORTS = {
         "last_claim": "texts only: how the slot's last claim ended",
         "conditions": "texts only: a doubt about power",
     },
+    "lifecycle/metering.py": {
+        "energy": "since when a meter's reading is of this session",
+        "last_claim": "a machine that was given up counts as unknown",
+    },
+    "phase/booking.py": {"energy": "the record that is carried on"},
     "phase/stretch.py": {
         "conditions": "since when power is in doubt; nothing is switched by it",
         "energy": "a claim's share of it: a report made from a report",
