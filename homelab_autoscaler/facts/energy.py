@@ -150,6 +150,8 @@ def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
 
 
 def _figures(tally: Tally, tariff: Tariff, *, rated: bool) -> Figures:
+    if tally.unknown_seconds and not (tally.on_seconds or tally.joules or tally.saved_joules):
+        rated = False  # Nothing is known of the whole time.
     kwh = tally.joules / JOULES_PER_KWH if tally.joules or rated else None
     saved = tally.saved_joules / JOULES_PER_KWH if tally.saved_joules or rated else None
     return Figures(

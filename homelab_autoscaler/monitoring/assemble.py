@@ -30,7 +30,8 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         # Without an election a process leads from its start, and half a list would look like machines that are gone.
         if not (manager.leadership.is_leader() and groups.has_synced() and slots.has_synced() and claims.has_synced()):
             return Fleet()
-        return Fleet(groups.lister.list(), slots.lister.list(), claims.lister.list(), label)
+        led = manager.leadership.since, manager.clock.now()
+        return Fleet(groups.lister.list(), slots.lister.list(), claims.lister.list(), label, led)
 
     ends = Ends(
         activity=Activity(),

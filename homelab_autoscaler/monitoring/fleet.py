@@ -13,10 +13,12 @@ from prometheus_client.registry import Collector
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 from homelab_autoscaler.lifecycle.words import REASONS
+from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.monitoring.pool_label import PoolLabel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
+    from datetime import datetime
 
     from prometheus_client import Metric
 
@@ -27,12 +29,13 @@ _CONDITIONS = frozenset(SlotCondition)
 
 @dataclass(frozen=True, slots=True)
 class Fleet:
-    """What one scrape tells of."""
+    """What one scrape tells of; `led` is since when this manager leads, and now."""
 
     groups: Sequence[Group] = ()
     slots: Sequence[Node] = ()
     claims: Sequence[NodeClaim] = ()
     label: PoolLabel = field(default_factory=PoolLabel)
+    led: tuple[datetime, datetime] | None = None
 
 
 class FleetCollector(Collector):
@@ -51,6 +54,7 @@ class FleetCollector(Collector):
         slots = [((fleet.label.of_slot(slot), slot.name), slot) for slot in fleet.slots]
         yield from _states(slots)
         yield from _attempts(slots, fleet.claims)
+        yield from energy_families(slots, fleet.groups, fleet.led)
         yield from _pools(fleet)
 
 

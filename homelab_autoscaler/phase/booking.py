@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1.energy import (
     DAYS_KEPT,
@@ -20,7 +20,7 @@ from homelab_api.v2alpha1.energy import (
     Session,
     Tally,
 )
-from homelab_autoscaler.phase.stretch import Stretch, counted, declared, metered, midnight, second, summed
+from homelab_autoscaler.phase.stretch import LARGEST, Stretch, counted, declared, metered, midnight, second, summed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -28,9 +28,6 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Node
     from homelab_api.v2alpha1.energy import Absence, EnergyDay, Tariff
-
-_LARGEST: Final = 2**53
-"""No number grows beyond it, whatever was found in the record: the API server would refuse the whole report."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +94,7 @@ def advance(slot: Node, sight: Sight) -> EnergyRecord | None:
         since=record.since,
         open=opened,
         days=_days(packed.days(), stretches, sight),
-        total_joules=min(record.total_joules + joules, _LARGEST),
+        total_joules=min(record.total_joules + joules, LARGEST),
         last_session=last,
         counters=EnergyCounters(since=_instant(led), **dict(zip(numbers._fields, _bounded(numbers), strict=True))),
     )
@@ -142,7 +139,7 @@ def _days(before: Mapping[str, Sequence[int]], stretches: Sequence[Stretch], sig
 
 
 def _bounded(numbers: Iterable[int]) -> list[int]:
-    return [min(number, _LARGEST) for number in numbers]
+    return [min(number, LARGEST) for number in numbers]
 
 
 def _instant(seconds: int) -> datetime:

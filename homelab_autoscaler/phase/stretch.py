@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1.energy import Absence, EnergyRecord, OpenStretch
 
 JOULES_PER_KWH: Final = 3_600_000
+LARGEST: Final = 2**53
+"""No number grows beyond it, whatever was found in the record: the API server would refuse the whole report."""
 _NO_TARIFF: Final = Tariff()
 
 
@@ -184,4 +186,4 @@ def used_by(
     used = summed(part.tally(start) for part in parts)
     if not used.joules and (used.unrated_seconds or not used.on_seconds):
         return ClaimEnergy(on_seconds=used.on_seconds)
-    return ClaimEnergy(on_seconds=used.on_seconds, joules=used.joules, source=source_of(used))
+    return ClaimEnergy(on_seconds=used.on_seconds, joules=min(used.joules, LARGEST), source=source_of(used))

@@ -70,6 +70,7 @@ def test_the_day_ends_as_it_should_and_each_machine_gets_one_command_per_intent(
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"in a browser: http://127.0.0.1:\d+/dashboard", done.stdout)
     assert "All machines are off, their nodes are gone, the claims ended completed" in done.stdout
+    assert re.search(r"minutes on, [1-9]\d* Wh, [\d.]+ EUR", done.stdout)
     assert sorted(ledger(done.stdout)) == [("rack-1", "off"), ("rack-1", "on"), ("rack-2", "off"), ("rack-2", "on")]
 
 

@@ -5,15 +5,15 @@ from virtual.rest import at_rest
 from virtual.strikes import Strike
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.facts.energy import Period, of_claim, of_slot
 from homelab_autoscaler.monitoring.energy import energy_families
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import MergePatch, TransportError
 
 pytestmark = pytest.mark.faults
 
 WATTS = {"watts": {"idle": 100, "standby": 4}}
-_PLUG = {"plug": {"kind": "shelly", "address": "http://plug", "idleBelowWatts": 8}}
+_PLUG = {"plug": {"kind": "shelly", "address": "http://plug", "cutRunning": True}}
 PLUGGED = {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"startup": _PLUG, "shutdown": _PLUG}, **WATTS}
 
 
@@ -98,7 +98,7 @@ def test_a_session_is_counted_in_writes_that_are_made_anyway_and_no_counter_fall
 
 
 def _no_reply():
-    raise ConnectionResetError
+    raise TransportError("the reply was lost")
 
 
 @pytest.mark.parametrize(
@@ -110,9 +110,12 @@ def test_a_fault_at_any_write_of_energy_counts_nothing_twice_and_loses_no_readin
     cluster.machine(slot=PLUGGED, boot_seconds=20)
     cluster.run(10)
 
+    revived = set()
+
     def revive():
-        if cluster.operator is None:
-            cluster.start()
+        if strike.struck and "kills" in fault and strike not in revived:
+            revived.add(strike)
+            cluster.restart()
 
     truth = 0
     for number in range(5):  # booting, the first reading, off, the claim's end, its digest
@@ -183,7 +186,9 @@ def test_a_machine_of_which_nobody_knows_is_neither_on_nor_saving(cluster, story
 
 def test_a_running_machine_counts_from_its_first_sight(cluster):
     cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, slot=WATTS)
+    cluster.machine(on=True, slot=WATTS, declare=False)
+    cluster.run(100)
+    cluster.client.create_json(Node, cluster.slot_body("m", **WATTS), "lab")
     cluster.run(300)
     assert seconds(cluster) == pytest.approx((300, 0, 0), abs=2)
     so_far = of_claim(cluster.claims()[0], cluster.slot(), None, cluster.time.now())

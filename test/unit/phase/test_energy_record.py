@@ -38,11 +38,11 @@ def days(slot):
 @pytest.mark.parametrize(
     ("place", "date", "hours"),
     [
-        ("Europe/Berlin", "2026-03-29", 23),
-        ("Europe/Berlin", "2026-10-25", 25),
-        ("America/Havana", "2026-03-08", 23),  # It has no midnight,
-        ("America/Havana", "2026-11-01", 25),  # and this one has two.
-        ("Australia/Lord_Howe", "2026-10-04", 23.5),
+        ("Europe/Berlin", "2025-03-30", 23),
+        ("Europe/Berlin", "2025-10-26", 25),
+        ("America/Havana", "2025-03-09", 23),  # It has no midnight,
+        ("America/Havana", "2025-11-02", 25),  # and this one has two.
+        ("Australia/Lord_Howe", "2025-10-05", 23.5),
     ],
 )
 def test_a_day_is_as_long_as_it_was_whether_it_is_written_or_read(place, date, hours):
@@ -79,6 +79,8 @@ def test_what_is_not_known_is_not_zero_and_currencies_are_not_added():
         return of_slot(turned(slot, Draw.ON, NOON), pool(pricePerKWh="2", currency=currency), NOON + HOUR)
 
     assert of_slot(new(idle=5), None, NOON).periods[Period.TODAY] == Figures()
+    held = turned(new(idle=5), Draw.UNKNOWN, NOON)
+    assert of_slot(held, None, NOON + HOUR).periods[Period.TODAY] == Figures(on_hours=0, unknown_hours=1)
     silent, euros = after_an_hour(new(), "EUR"), after_an_hour(new(idle=1000), "EUR")
     assert silent.periods[Period.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
     both = together([silent, euros]).periods[Period.TODAY]

@@ -167,6 +167,16 @@ def test_a_second_candidate_waits_while_the_first_renews(server, clock, candidat
     assert not b.leadership.is_leader()
 
 
+def test_a_new_leader_knows_since_when_nobody_led(clock, candidate):
+    a, b = candidate("a"), candidate("b")
+    a.elector.acquire(a.stop)
+    a.elector.release()
+    left = clock.now()
+    clock.step(3600)
+    b.elector.acquire(b.stop)
+    assert (a.leadership.vacant_since, b.leadership.vacant_since) == (None, left)
+
+
 def test_after_a_crash_the_other_takes_over_when_the_lease_has_not_changed_for_its_duration(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
