@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import SlotCondition, SlotPhase
 from homelab_autoscaler.monitoring.catalog import catalog
+from homelab_autoscaler.phase.stretch import JOULES_PER_KWH
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -142,6 +143,7 @@ def rows() -> dict[str, list[Panel]]:
             Panel("timeseries", "Who wants machines", {"{{call}}": f"sum by (call) ({now('group_claims', 'call')})"}),
             Panel("timeseries", "Trouble", conditions),
         ],
+        "Energy and cost": _energy(),
         "Boots and shutdowns": [
             counted("Boots", "boot_attempts_total", "result"),
             counted("Drains", "drains_total", "result"),
@@ -160,6 +162,24 @@ def rows() -> dict[str, list[Panel]]:
             Panel("timeseries", "Silence of the API server", silence, "s"),
         ],
     }
+
+
+def _energy() -> list[Panel]:
+    def kwh(name: str, by: str = "") -> str:
+        return f"{grown(name, by)} / {JOULES_PER_KWH}"
+
+    watts = now("slot_power_watts", "slot, source")
+    used = f"topk(10, {kwh('slot_energy_joules_total', 'group, slot, source')} > 0)"
+    on = f"topk(10, {grown('slot_on_seconds_total', 'group, slot')})"
+    return [
+        figure("Watts now", f"sum by (source) ({watts})", "watt", "{{source}}", 6),
+        figure("Energy", kwh("slot_energy_joules_total", "source"), "kwatth", "{{source}}", 6),
+        figure("Saved against always on, as declared", kwh("slot_energy_saved_joules_total"), "kwatth", width=6),
+        Panel("stat", "Cost", {"{{currency}}": grown("slot_cost_total", "currency")}, width=6, decimals=2),
+        Panel("timeseries", "Watts", {"{{group}} {{source}}": f"sum by (group, source) ({watts})"}, "watt"),
+        Panel("bargauge", "Most energy", {"{{group}}/{{slot}} {{source}}": used}, "kwatth"),
+        Panel("bargauge", "Longest on", {"{{group}}/{{slot}}": on}, "s"),
+    ]
 
 
 def _looks(panel: Panel) -> JsonObject:
