@@ -1,0 +1,51 @@
+"""What a scrape of `/metrics` costs a manager with the fleet of bench_fleet.py.
+
+Run: python test/bench/bench_scrape.py [slots]; 1,000 if not said. Prints a table; asserts nothing.
+"""
+
+from __future__ import annotations
+
+import sys
+import tempfile
+import urllib.request
+from pathlib import Path
+
+from bench_fleet import FLAGS, Fleet
+from observed.cluster import until
+from observed.table import Bar, show
+
+from homelab_autoscaler.cli.listening import free_port
+from homelab_simulation.demo.processes import Children
+
+SCRAPES = 20
+BARS = {
+    "series": Bar("series", None, ""),
+    "cpu": Bar("processor time of a scrape, mean", None, "ms"),
+    "before": Bar("resident memory before the first scrape, highest", 110.0, "MiB"),
+    "after": Bar(f"resident memory after {SCRAPES} scrapes, highest", 110.0, "MiB"),
+}
+
+
+class ScrapedFleet(Fleet):
+    def measure(self) -> dict[str, float]:
+        address = f"127.0.0.1:{free_port()}"
+        self._declare()
+        self.start_manager(*FLAGS, f"--metrics-address={address}")
+        until(self._settled, max(600, self.size), every=5.0)
+        self.until_quiet()
+        before, cpu = self.status("VmHWM"), self.cpu_seconds()
+        for _ in range(SCRAPES):
+            with urllib.request.urlopen(f"http://{address}/metrics") as answer:
+                series = sum(not line.startswith(b"#") for line in answer)
+        return {
+            "series": series,
+            "cpu": (self.cpu_seconds() - cpu) / SCRAPES * 1000,
+            "before": before / 1024,
+            "after": self.status("VmHWM") / 1024,
+        }
+
+
+if __name__ == "__main__":
+    size = int(sys.argv[1]) if sys.argv[1:] else 1000
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+        show(BARS, [f"{size:,} slots"], [ScrapedFleet(size, Path(name), children).measure()])
