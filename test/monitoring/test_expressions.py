@@ -25,6 +25,8 @@ def labels_of(node):
                 assert matcher.name in SERIES[node.name]
                 assert matcher.name not in WORDS or set(matcher.value.split("|")) <= WORDS[matcher.name]
             return SERIES[node.name]
+        case promql.AggregateExpr() if str(node.op) == "topk":
+            parts = [node.expr]
         case promql.AggregateExpr():
             kept = set(node.modifier.labels if node.modifier else ())
             assert kept <= labels_of(node.expr)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import partial
+from io import BytesIO
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.runtime.http.handler import RouteHandler
@@ -14,7 +16,7 @@ if TYPE_CHECKING:
     import ssl
     from collections.abc import Callable, Mapping, Sequence
 
-    from prometheus_client import CollectorRegistry
+    from prometheus_client import CollectorRegistry, Metric
 
     from homelab_autoscaler.runtime.health.checks import HealthChecks
     from homelab_autoscaler.runtime.http.messages import Request, Route
@@ -85,4 +87,19 @@ def metrics_route(registry: CollectorRegistry) -> Route:
     """`/metrics` in the Prometheus text format."""
     from prometheus_client import CONTENT_TYPE_LATEST, generate_latest  # noqa: PLC0415 - with the first metric
 
-    return exact_route("/metrics", lambda _: Response(200, CONTENT_TYPE_LATEST, generate_latest(registry)))
+    def answer(_: Request) -> Response:
+        # A family at a time: all at once would be in memory as lines, as one text and as bytes.
+        body = BytesIO()
+        for family in registry.collect():
+            body.write(generate_latest(_Alone(family)))
+        return Response(200, CONTENT_TYPE_LATEST, body.getvalue())
+
+    return exact_route("/metrics", answer)
+
+
+@dataclass(frozen=True, slots=True)
+class _Alone:
+    family: Metric
+
+    def collect(self) -> list[Metric]:
+        return [self.family]
