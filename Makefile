@@ -62,11 +62,24 @@ test-monitoring: $(STAMP) ## Have a real Prometheus judge metrics, dashboard and
 # The embedded API server does not reckon what a validation rule costs, and a real one refuses a whole kind for it.
 REAL := $(abspath $(VENV))/control-plane
 
-.PHONY: test-kinds
-test-kinds: $(STAMP) ## Have a real kube-apiserver judge our kinds (that of KUBEBUILDER_ASSETS, else needs micromamba)
+.PHONY: real-server
+real-server: $(STAMP)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
 		micromamba create -q -y -p $(REAL) -c conda-forge --no-deps kubernetes-server=1.34.3 etcd=3.4.16
+
+.PHONY: test-kinds
+test-kinds: real-server ## Have a real kube-apiserver judge our kinds (that of KUBEBUILDER_ASSETS, else needs micromamba)
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest test/integration/api/test_crd_round_trip.py
+
+HELM := $(abspath $(VENV))/helm
+CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m chart
+
+.PHONY: test-chart
+test-chart: real-server ## Have Helm render the chart, and run it on the embedded and a real API server (needs micromamba)
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/chart.lock
+	@test -x $(HELM)/bin/helm || micromamba create -q -y -p $(HELM) -c conda-forge --no-deps kubernetes-helm=4.2.0
+	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) -n 2 test/chart
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py
 
 .PHONY: lint
 lint: $(STAMP) ## ruff (format and rules), mypy strict, layer contracts
@@ -102,6 +115,7 @@ lock: ## Write requirements/*.lock anew from the three pyproject.toml (needs uv)
 	@uv pip compile simulation/pyproject.toml --group pyproject.toml:dev $(LOCK) $(OURS) -c requirements/runtime.lock \
 		-o requirements/dev.lock
 	@uv pip compile --group build $(LOCK) -c requirements/dev.lock -o requirements/build.lock
+	@uv pip compile --group chart $(LOCK) -o requirements/chart.lock
 
 .PHONY: help
 help: ## Show this list

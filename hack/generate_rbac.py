@@ -17,6 +17,7 @@ from homelab_autoscaler.install.agent import agent_account, agent_daemon_set, ag
 from homelab_autoscaler.install.roles import (
     Place,
     agent_roles,
+    autoscaler_roles,
     cluster_api_roles,
     manager_roles,
     page_roles,
@@ -36,6 +37,7 @@ AGENT_HEADER = (
     "# Generated from homelab_autoscaler/install/agent.py by hack/generate_rbac.py. Do not edit.\n"
     "# Why it is as it is stands there.\n"
 )
+AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "autoscaler.py")
 WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake.py")
 
 
@@ -63,7 +65,13 @@ def rendered() -> dict[Path, str]:
         CONFIG / "agent" / "daemon_set.yaml": [agent_daemon_set()],
     }
     wake = {CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_policies(Place())}
-    return _texts(HEADER, files) | _texts(AGENT_HEADER, agent) | _texts(WAKE_HEADER, wake)
+    autoscaler = {CONFIG / "components" / "cluster-autoscaler" / "role.yaml": autoscaler_roles(Place())}
+    return (
+        _texts(HEADER, files)
+        | _texts(AUTOSCALER_HEADER, autoscaler)
+        | _texts(AGENT_HEADER, agent)
+        | _texts(WAKE_HEADER, wake)
+    )
 
 
 def _texts(header: str, files: dict[Path, list[JsonObject]]) -> dict[Path, str]:

@@ -51,6 +51,8 @@ FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 """On a NodeReclaim: deleting it starts the return, and the return ends it."""
 
 # --- annotations on groups ------------------------------------------------------------------------------------
+ANNOTATION_SCHEMA: Final = f"{_OPERATION}/schema"
+"""On our CustomResourceDefinitions: their number, which grows whenever their fields change."""
 ANNOTATION_FREEZE: Final = f"{GROUP}/freeze"
 """By a person: until when nothing of the pool is switched, drained or cordoned. JSON of `until`, `since` and `reason`,
 or an instant in RFC 3339. One that cannot be read freezes the pool until it is corrected or removed."""

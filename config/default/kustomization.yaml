@@ -15,6 +15,7 @@ resources:
 #   - ../components/all-namespaces
 #   - ../components/cert-manager
 #   - ../components/cluster-api
+#   - ../components/cluster-autoscaler
 #   - ../components/notify
 #   - ../components/page
 #   - ../components/grafana

@@ -40,6 +40,18 @@ rules:
   - delete
   - list
 - apiGroups:
+  - apiextensions.k8s.io
+  resources:
+  - customresourcedefinitions
+  resourceNames:
+  - groups.infra.homecluster.dev
+  - nodeclaims.infra.homecluster.dev
+  - nodereclaims.infra.homecluster.dev
+  - nodes.infra.homecluster.dev
+  - scheduledmachines.5spot.finos.org
+  verbs:
+  - get
+- apiGroups:
   - ''
   resources:
   - pods/eviction

@@ -34,6 +34,7 @@ class Cause(StrEnum):
     REHEARSED = "rehearsed"
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
+    TOO_NEW = "too-new"
     EXHAUSTED = "exhausted"
     ON = "on"
     SPEAKS = "speaks"
@@ -89,6 +90,8 @@ def obstacles(facts: SlotFacts, now: datetime, settings: Settings) -> Iterator[O
         yield Obstacle(Cause.PAUSED, "it is paused")
     if facts.rivals:
         yield Obstacle(Cause.SHARED_NODE, f"it names the same node as slot {', '.join(facts.rivals)}")
+    if slot.spec.too_new:
+        yield Obstacle(Cause.TOO_NEW, f"it counts as on ({slot.spec.too_new})")
     if exhausted(slot.status.last_claim, now, settings):
         yield Obstacle(Cause.EXHAUSTED, "its boots have failed too often")
     yield from _of_machine(facts)

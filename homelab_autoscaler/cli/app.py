@@ -30,6 +30,7 @@ COMMANDS: Final = {
     "manager": "manager",
     "sandbox": "sandbox",
     "manifests": "manifests",
+    "uninstall-check": "uninstall_check",
     "version": "version",
 }
 """Name to module, in the order in which `--help` shows them. Each module has an `app`."""

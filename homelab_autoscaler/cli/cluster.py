@@ -21,11 +21,13 @@ from homelab_autoscaler.runtime.cache import ApiListWatch
 from homelab_autoscaler.runtime.client.transport import Transport
 
 if TYPE_CHECKING:
+    from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import ClientConfig
 
+KINDS: Final[tuple[type[KubeObject], ...]] = (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine)
 ANSWER_WITHIN: Final = 10.0
 """Seconds for an API server to answer the first request."""
-_APPLY: Final = (
+APPLY: Final = (
     "apply the CustomResourceDefinitions with `homelab-autoscaler manifests crds | kubectl apply --server-side -f -`"
 )
 
@@ -42,6 +44,18 @@ def cluster_config(kubeconfig: str | None, context: str | None = None) -> Client
         raise UsageError(str(error)) from error
 
 
+def autoscaler_named(text: str) -> tuple[str, str]:
+    """Namespace and name in the value of `--autoscaler`.
+
+    Raises:
+        UsageError: it lacks one of them.
+    """
+    namespace, slash, name = text.partition("/")
+    if not (namespace and slash and name):
+        raise UsageError(f'--autoscaler: "{text}" is no NAMESPACE/NAME, like kube-system/cluster-autoscaler')
+    return namespace, name
+
+
 def check_cluster(config: ClientConfig, namespace: str | None) -> None:
     """Ask once for each of our kinds, so that a wrong cluster is a message at once and not a log that never ends.
 
@@ -51,15 +65,13 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
     clock = SystemClock()
     transport = Transport(config, clock)
     try:
-        for kind in (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine):
+        for kind in KINDS:
             source = ApiListWatch(transport, clock, kind.resource, namespace=namespace, list_timeout=ANSWER_WITHIN)
             try:
                 # One object tells as much as all, and a thousand would stay in the heap of a manager for good.
                 source.list(resource_version="", limit=1, continue_token="")
             except KindNotServedError as error:
-                raise CommandError(
-                    f"{_place(config)} does not know {kind.resource.group_resource}: {_APPLY}"
-                ) from error
+                raise CommandError(f"{_place(config)} does not know {kind.resource.group_resource}: {APPLY}") from error
             except ApiError as error:
                 raise CommandError(told(config, error)) from error
     finally:
@@ -76,7 +88,7 @@ def told(config: ClientConfig, error: ApiError) -> str:
     if isinstance(error, ForbiddenError):
         return f"{place} does not allow it: {error}. A role is missing or not bound"
     if isinstance(error, KindNotServedError):
-        return f"{place} does not know a kind that this needs: {_APPLY}"
+        return f"{place} does not know a kind that this needs: {APPLY}"
     return f"{place}: {error}"
 
 

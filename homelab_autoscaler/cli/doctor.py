@@ -13,8 +13,9 @@ from rich.table import Table
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single
+from homelab_autoscaler.cli.cluster import autoscaler_named
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
-from homelab_autoscaler.cli.failure import CommandError, ExitCode, UsageError
+from homelab_autoscaler.cli.failure import CommandError, ExitCode
 from homelab_autoscaler.cli.power_status import answers
 from homelab_autoscaler.doctor import autoscaler, cluster, devices, pool
 from homelab_autoscaler.doctor.facts import Where, gather
@@ -72,7 +73,7 @@ def doctor(
 
     Exit codes: 0 all is well, 1 something has to be mended, 2 it could not look.
     """
-    named = _deployment(cluster_autoscaler) if cluster_autoscaler else None
+    named = autoscaler_named(cluster_autoscaler) if cluster_autoscaler else None
     try:
         with connected(kubeconfig, context, namespace) as (client, where, clock):
             silent = _ask(client, clock, where) if ask_devices else frozenset()
@@ -100,13 +101,6 @@ def _ask(client: Client, clock: Clock, namespace: str) -> frozenset[str]:
 def examined(facts: Facts) -> list[Finding]:
     """The findings of every check."""
     return [finding for check in CHECKS for finding in check(facts)]
-
-
-def _deployment(text: str) -> tuple[str, str]:
-    namespace, slash, name = text.partition("/")
-    if not (namespace and slash and name):
-        raise UsageError(f'--autoscaler: "{text}" is no NAMESPACE/NAME, like kube-system/cluster-autoscaler')
-    return namespace, name
 
 
 def _show(findings: Iterable[Finding]) -> None:

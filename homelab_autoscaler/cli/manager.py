@@ -7,6 +7,7 @@ from typing import Annotated, Final
 import typer
 
 from homelab_autoscaler.cli.app import single
+from homelab_autoscaler.cli.cluster import autoscaler_named
 from homelab_autoscaler.cli.failure import UsageError
 from homelab_autoscaler.cli.heap import return_large_blocks
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
@@ -109,6 +110,15 @@ def manager(
         list[str] | None,
         typer.Option(help="Further name or address in the certificate; may be repeated.", rich_help_panel=_PORTS),
     ] = None,
+    autoscaler: Annotated[
+        str,
+        typer.Option(
+            metavar="NS/NAME",
+            help="Cluster Autoscaler's Deployment: a Group says when its flags lack a startup taint. Needs the right "
+            "to get it.",
+            show_default=False,
+        ),
+    ] = "",
     grpc_plaintext: Annotated[
         bool,
         typer.Option(
@@ -278,6 +288,7 @@ def manager(
             job_priority_class=job_priority_class,
             driver_image=driver_image,
             own_node=own_node,
+            autoscaler=autoscaler_named(autoscaler) if autoscaler else None,
             workers=workers,
             cluster_api=cluster_api,
             time_factor=time_factor,

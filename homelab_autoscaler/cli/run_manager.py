@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 import structlog
@@ -15,6 +15,7 @@ from homelab_autoscaler.cli.listening import check_free
 from homelab_autoscaler.cli.run_notices import NoticeFlags, add_notices
 from homelab_autoscaler.cli.run_page import add_page
 from homelab_autoscaler.cli.run_webhook import AdmissionFlags, account_of, add_webhook, manager_user
+from homelab_autoscaler.cli.schema_guard import SchemaGuard
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.version import package_version
 from homelab_autoscaler.controllers.assemble import AssemblyOptions, assemble
@@ -26,8 +27,9 @@ from homelab_autoscaler.provider.server import ProviderError, ProviderOptions, P
 from homelab_autoscaler.runtime import LeaderElectionOptions, Manager, ManagerOptions, ServerClock, run_process
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime import ClientConfig
     from homelab_autoscaler.settings import Settings
 
@@ -83,6 +85,7 @@ class ManagerFlags:
     workers: int
     cluster_api: bool
     time_factor: float
+    autoscaler: tuple[str, str] | None = None
     observe: bool = False
     notices: NoticeFlags = field(default_factory=NoticeFlags)
     numbers: Mapping[str, str | None] = field(default_factory=dict)
@@ -103,8 +106,11 @@ def run(flags: ManagerFlags) -> None:
     for flag, address in _places(flags).items():
         check_free(flag, address)
     check_cluster(config, pools)
+    guard = SchemaGuard(config, options.clock)
+    guard.check()
     try:
-        manager = _build(flags, options, settings, pools, own)
+        manager = _build(flags, replace(options, before_leading=guard.check_again), settings, pools, own)
+        manager.add(guard)
         log.info(
             "starting",
             version=package_version(),
@@ -145,6 +151,7 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
         own_pod=known.pod,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
+        unknown_taints=_unknown_taints(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         contact=provider.contact if provider else None,
         watching=flags.observe,
     )
@@ -189,6 +196,12 @@ def _provider(flags: ManagerFlags, manager: Manager, settings: Settings, pools: 
         options,
         registry=manager.metrics.registry,
     )
+
+
+def _unknown_taints(deployment: tuple[str, str], manager: Manager, settings: Settings) -> Callable[[Group], str]:
+    from homelab_autoscaler.provider.autoscaler_flags import AutoscalerFlags  # noqa: PLC0415 - memory of those without
+
+    return AutoscalerFlags(manager.client, manager.clock, deployment, settings.idle_resync / 2).unknown_taints
 
 
 def _manager_options(flags: ManagerFlags, config: ClientConfig, own: str) -> ManagerOptions:

@@ -81,7 +81,7 @@ def _of_slots(snapshot: Snapshot) -> Iterator[StillOn]:
         if words.speaks(node):
             yield StillOn(slot.name, name, ON, _seen(node))
             continue
-        doubt = _doubt(slot, node, claims, snapshot)
+        doubt = slot.spec.too_new or _doubt(slot, node, claims, snapshot)
         if doubt:
             yield StillOn(slot.name, name, MAYBE, doubt)
 

@@ -138,6 +138,7 @@ class AssemblyOptions:
         agent_namespace: where the agents on machines run.
         own_pod: `<namespace>/<name>` of this manager's pod; "" if that is not known.
         contact: whether the autoscaler calls; None where it cannot.
+        unknown_taints: says which readiness taints of a Group the autoscaler was not told; None if nobody knows.
         watching: say what would be done, and do nothing to any machine.
     """
 
@@ -150,6 +151,7 @@ class AssemblyOptions:
     agent_namespace: str = names.AGENT_NAMESPACE
     own_pod: str = ""
     contact: Contact | None = None
+    unknown_taints: Callable[[Group], str] | None = None
     watching: bool = False
 
     @property
@@ -537,6 +539,7 @@ def _build_group_controller(manager: Manager, settings: Settings, options: Assem
         refusals=engine.refusals,
         absences=engine.metering.absences,
         contact=options.contact,
+        unknown_taints=options.unknown_taints,
         watching=options.watching,
     )
     to, namespace = engine.mappers, options.namespace

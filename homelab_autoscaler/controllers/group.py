@@ -54,6 +54,7 @@ class GroupReconciler:
         refusals: Refusals,
         absences: Callable[[Group], Sequence[Absence]],
         contact: Contact | None = None,
+        unknown_taints: Callable[[Group], str] | None = None,
         watching: bool = False,
     ) -> None:
         self._watching = watching
@@ -68,6 +69,7 @@ class GroupReconciler:
         self._refusals = refusals
         self._absences = absences
         self._contact = contact
+        self._unknown_taints = unknown_taints
 
     def reconcile(self, request: Request) -> Result:
         """Count, judge, record."""
@@ -93,7 +95,9 @@ class GroupReconciler:
     def _record(
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], stands: Standstill | None
     ) -> None:
-        on = sum(words.speaks(self._nodes.get(slot.spec.kubernetes_node_name)) for slot in slots)
+        on = sum(
+            bool(slot.spec.too_new) or words.speaks(self._nodes.get(slot.spec.kubernetes_node_name)) for slot in slots
+        )
         target = len({claim.slot_name for claim in claims if claim.wants_machine})
         status: JsonObject = {
             "slots": len(slots),
@@ -138,7 +142,14 @@ class GroupReconciler:
         elif known is not None:
             changes.append(condition(GroupCondition.POOL_SUSPECT, False, "Recovered", ""))
         called = self._contact.conditions(group.status.conditions) if self._contact is not None else []
-        return [*changes, *called, *self._refused(group)]
+        return [*changes, *called, *self._startup_taints(group), *self._refused(group)]
+
+    def _startup_taints(self, group: Group) -> list[Condition]:
+        kind = GroupCondition.STARTUP_TAINT_UNKNOWN
+        text = self._unknown_taints(group) if self._unknown_taints else ""
+        if text:
+            return [condition(kind, True, "FlagMissing", text)]
+        return [condition(kind, False, "NoneMissing") for entry in group.status.conditions if entry.type == kind]
 
     def _frozen(self, group: Group, stands: Standstill | None) -> list[Condition]:
         """Whether nothing of the pool is switched, until when, and why."""

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.settings import Settings
@@ -59,6 +59,13 @@ def problem(scope: SlotScope, namesakes: Iterable[Node], policy: PodPolicy) -> C
             f'label "infra.homecluster.dev/group" names "{slot.group}", and namespace "{slot.namespace}" has no such '
             "Group: create it, or correct the label",
         )
+    return _invalid(slot, scope.group, namesakes, policy)
+
+
+def _invalid(slot: Node, group: Group, namesakes: Iterable[Node], policy: PodPolicy) -> Condition | None:
+    if slot.spec.too_new:
+        text = f"{slot.spec.too_new}, so the machine counts as on: run the newer manager again, or change the field"
+        return condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", text)
     first = rightful(slot, namesakes)
     if first is not None:
         return condition(
@@ -68,7 +75,7 @@ def problem(scope: SlotScope, namesakes: Iterable[Node], policy: PodPolicy) -> C
             f'spec.kubernetesNodeName: "{slot.spec.kubernetes_node_name}" belongs to slot '
             f"{first.namespace}/{first.name}, which is older: one slot per node, change one of the two",
         )
-    stays = next(never_ready(slot, scope.group), None)
+    stays = next(never_ready(slot, group), None)
     if stays is not None:
         return condition(SlotCondition.INVALID_SLOT, True, "TaintStays", f"{stays[0]}: {stays[1]}")
     violation = next(policy.violations(slot), None)

@@ -70,7 +70,7 @@ class SlotDeparture:
         value = scope.law_input()
         if held or scope.unfinished():
             return False
-        runs = value.counts_as_on or (scope.node is not None and not value.off_confirmed)
+        runs = value.counts_as_on or slot.spec.too_new or (scope.node is not None and not value.off_confirmed)
         if runs and slot_checks.rightful(slot, namesakes) is None:
             return False
         self._let_go(slot)

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
+from homelab_api.core.apps import Deployment
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.doctor.objects import CustomResourceDefinition, Deployment
+from homelab_autoscaler.doctor.objects import CustomResourceDefinition
 from homelab_autoscaler.install.rights import LEASE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration

@@ -148,6 +148,17 @@ RIGHTS: Final = (
         (ORIGINAL_LEASE,),
     ),
     Right(Scope.CLUSTER, "", "pods", ("delete", "list"), "drain past its limit; left-over pods of ended Jobs"),
+    Right(
+        Scope.CLUSTER,
+        "apiextensions.k8s.io",
+        "customresourcedefinitions",
+        ("get",),
+        "the schema number of our kinds",
+        (
+            *(f"{kind}.{_OURS}" for kind in ("groups", "nodeclaims", "nodereclaims", "nodes")),
+            f"scheduledmachines.{_SCHEDULES}",
+        ),
+    ),
     Right(Scope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
     Right(Scope.CLUSTER, "storage.k8s.io", "volumeattachments", ("list",), "volumes of a machine that is to go off"),
     Right(Scope.CLUSTER, "", "persistentvolumeclaims", ("get",), "which of these volumes stay with their pods"),

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_autoscaler.install.autoscaler import AUTOSCALER, AUTOSCALER_RIGHTS, FLAGS_RIGHT
 from homelab_autoscaler.install.rights import AGENT_RIGHTS, CLUSTER_API_RIGHTS, PAGE_RIGHTS, RIGHTS, Scope
 
 if TYPE_CHECKING:
@@ -94,6 +95,16 @@ def agent_roles(place: Place) -> list[JsonObject]:
     for body in agent:
         body["metadata"]["labels"] = dict(AGENT_LABELS)
     return [*agent, *_granted("agents", _of(Scope.AGENTS), names.AGENT_NAMESPACE, place)]
+
+
+def autoscaler_roles(place: Place) -> list[JsonObject]:
+    """Roles and bindings of Cluster Autoscaler, and the manager's to read its flags."""
+    subject = _account(AUTOSCALER, place.own)
+    return [
+        *_bound(AUTOSCALER, _of(Scope.CLUSTER, AUTOSCALER_RIGHTS), None, subject),
+        *_bound(AUTOSCALER, _of(Scope.OWN, AUTOSCALER_RIGHTS), place.own, subject),
+        *_granted("flags", [FLAGS_RIGHT], place.own, place),
+    ]
 
 
 def _of(scope: Scope, rights: Iterable[Right] = RIGHTS) -> list[Right]:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.crd.openapi import model_description, object_schema
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.revision import SCHEMA
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 
 if TYPE_CHECKING:
@@ -54,7 +56,7 @@ class Definition:
         return {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
-            "metadata": {"name": info.group_resource},
+            "metadata": {"name": info.group_resource, "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA)}},
             "spec": {
                 "group": info.group,
                 "names": {

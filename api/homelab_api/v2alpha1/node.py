@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Self
 
-from pydantic import Field
+from pydantic import Field, ValidationError
 
 from homelab_api import names
-from homelab_api.meta import Conditions, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import Conditions, JsonObject, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.partial import read_partly
 from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule, ShapeOf
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, PackedEnergy
 from homelab_api.v2alpha1.group import Group, Taints
@@ -126,6 +127,26 @@ class SlotSpec(KubeModel):
             return self.shutdown_pod_spec.timeout_seconds
         return self.power.timeout_of(self.power.shutdown) if self.power is not None else DEFAULT_TIMEOUT
 
+    @property
+    def too_new(self) -> str:
+        """What this version cannot carry out, which only a newer schema lets in; "" if there is no such thing."""
+        power = self.power
+        if self.startup_pod_spec is None and not (power and power.drives(power.startup)):
+            return "spec.power: this version does not know what switches the machine on"
+        if self.shutdown_pod_spec is None and not (power and power.drives(power.shutdown)):
+            return "spec.power: this version does not know what switches the machine off"
+        return ""
+
+
+class _PartOfSpec(SlotSpec):
+    """What could be read of a spec."""
+
+    unread: str
+
+    @property
+    def too_new(self) -> str:
+        return self.unread
+
 
 class LastClaim(KubeModel):
     """Digest of the claim that ended last: what survives the claim's collection."""
@@ -225,6 +246,28 @@ class Node(KubeObject):
     """The machine and how it is switched."""
     status: SlotStatus = Field(default_factory=SlotStatus)
     """What the cluster observes of the machine."""
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Read a slot. Of a stored one as much as can be read: to pass it over would be to forget its machine.
+
+        What is left out of its spec is told by `spec.too_new`. Its status is a report, and is written anew.
+
+        Raises:
+            pydantic.ValidationError: it names no node, or it was never stored and a field has another type.
+        """
+        try:
+            return super().from_json(body)
+        except ValidationError:
+            if not (body.get("metadata") or {}).get("resourceVersion"):
+                raise
+        spec, left_out = read_partly(SlotSpec, body.get("spec") or {})
+        if left_out:
+            path, value = next(iter(left_out.items()))
+            said = "it" if isinstance(value, dict | list) else f'"{value}"'
+            spec = _PartOfSpec(**vars(spec), unread=f"spec.{path}: this version cannot read {said}")
+        status, _ = read_partly(SlotStatus, body.get("status") or {})
+        return super().from_json({**body, "spec": spec, "status": status})
 
     @property
     def group(self) -> str:

@@ -9,6 +9,7 @@ from enum import StrEnum
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
+from pydantic.alias_generators import to_snake
 
 from homelab_api.meta import JsonObject, KubeModel
 from homelab_api.schema import Bounds, Labels, ListKind, Rule, ShapeOf
@@ -204,6 +205,13 @@ def _cut_by(place: str, relays: tuple[str, ...] = _CUTTERS) -> str:
     return " || ".join([*(f"has({place}.{name})" for name in relays), *(f"({one})" for one in hard)])
 
 
+_ATTRIBUTES: Final = tuple({to_snake(name) for name in (*STARTERS, *STOPPERS)})
+
+
+def _has_driver(place: KubeModel) -> bool:
+    return any(vars(place).get(name) is not None for name in _ATTRIBUTES)
+
+
 class SlotPower(KubeModel):
     """How the machine is switched, where no pod spec says it."""
 
@@ -236,6 +244,12 @@ class SlotPower(KubeModel):
     """What switches the machine on; instead of `startupPodSpec`."""
     shutdown: PowerOff | None = None
     """What switches the machine off; instead of `shutdownPodSpec`."""
+
+    def drives(self, side: PowerOn | PowerOff | None) -> bool:
+        """Whether every step of that way has a driver that this version knows."""
+        if isinstance(side, PowerOff) and side.sequence:
+            return all(map(_has_driver, side.sequence))
+        return _has_driver(side or self)
 
     def timeout_of(self, side: Placement | None) -> int:
         """Seconds for one way: its own, or those of the driver that does both."""

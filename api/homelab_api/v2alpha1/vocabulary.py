@@ -204,6 +204,7 @@ class GroupCondition(StrEnum):
     POOL_SUSPECT = "PoolSuspect"
     REFUSED = "Refused"
     NO_CAPACITY = "NoCapacity"
+    STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown"
     AUTOSCALER_CONNECTED = "AutoscalerConnected"
     FROZEN = "Frozen"
 

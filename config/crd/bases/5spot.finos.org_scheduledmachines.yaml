@@ -4,6 +4,8 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
+  annotations:
+    homelab-autoscaler.dev/schema: '1'
 spec:
   group: 5spot.finos.org
   names:

@@ -4,6 +4,8 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
+  annotations:
+    homelab-autoscaler.dev/schema: '1'
 spec:
   group: infra.homecluster.dev
   names:

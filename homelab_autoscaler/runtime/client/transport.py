@@ -87,6 +87,7 @@ class Transport:
         clock: for latencies and the age of credentials.
         pool_size: idle connections that are kept.
         limiter: holds requests back; None for no limit.
+        accept: the form in which objects are asked for.
         user_agent: what the server's logs say.
         observer: told of each request.
         lookup_observer: told the seconds of each name resolution; it costs a second one per new connection.
@@ -99,6 +100,7 @@ class Transport:
         *,
         pool_size: int = DEFAULT_POOL_SIZE,
         limiter: TokenBucket | None = None,
+        accept: str = "application/json",
         user_agent: str = "homelab-autoscaler",
         observer: Observer | None = None,
         on_date: Callable[[str | None, float], None] | None = None,
@@ -114,7 +116,7 @@ class Transport:
         parsed = urllib3.util.parse_url(config.host)
         self._base = {
             "Host": parsed.netloc or "",
-            "Accept": "application/json",
+            "Accept": accept,
             "Accept-Encoding": "identity",
             "User-Agent": user_agent,
         }

@@ -211,6 +211,8 @@ class Manager:
 
     def _lead(self) -> None:
         self.leadership.since = self.clock.now()
+        if self.options.before_leading is not None:
+            self.options.before_leading()
         self._leaders.start()
 
     def _wait(self, stop: StopSignal) -> None:

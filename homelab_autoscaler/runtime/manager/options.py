@@ -49,6 +49,7 @@ class ManagerOptions:
         reflector: numbers of the reflectors.
         detailed_request_metrics: measure length and size of requests too, not just their number.
         read_your_writes: put passes off until the cache has seen the writes of the pass before.
+        before_leading: called with the lead, before anything that needs it starts; raising stops the manager.
         on_leadership_lost: called when the lease is lost, at once and from the election's thread. It is the outermost
             layer's way to end the process; the default None makes `run` raise LeadershipLost without grace.
     """
@@ -70,4 +71,5 @@ class ManagerOptions:
     reflector: ReflectorOptions | None = None
     detailed_request_metrics: bool = False
     read_your_writes: bool = True
+    before_leading: Callable[[], None] | None = None
     on_leadership_lost: Callable[[Exception], NoReturn] | None = None

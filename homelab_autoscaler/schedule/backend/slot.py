@@ -61,6 +61,7 @@ _WISHES_IF_READY: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DE
 _REASONS: Final = {
     Cause.LEAVING: MachineReason.SLOT_INVALID,
     Cause.SHARED_NODE: MachineReason.SLOT_INVALID,
+    Cause.TOO_NEW: MachineReason.SLOT_INVALID,
     Cause.PAUSED: MachineReason.SLOT_PAUSED,
     Cause.EXHAUSTED: MachineReason.SLOT_EXHAUSTED,
 }

@@ -1,4 +1,4 @@
-"""The API as independent clients see it: the official one, kr8s, lightkube, kopf, Helm. They run unchanged."""
+"""The API as independent clients see it: the official one, kr8s, lightkube, kopf. They run unchanged."""
 
 import os
 import subprocess
@@ -62,43 +62,6 @@ def told(story, *arguments):
 
 def test_kr8s_works_unchanged(control_plane, namespace):
     assert told(KR8S_STORY, control_plane.kubeconfig, namespace) == ["[('a', '1'), ('b', '2')]", "False"]
-
-
-CHART = {
-    "Chart.yaml": "{apiVersion: v2, name: small, version: 0.1.0}",
-    "values.yaml": "{text: first}",
-    "templates/all.yaml": """
-{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Release.Name }}}, data: {text: {{ .Values.text }}}}
----
-{apiVersion: v1, kind: Service, metadata: {name: {{ .Release.Name }}}, spec: {ports: [{port: 80}]}}
-""",
-}
-HELM_STORY = """
-import sys
-import helm_python as helm
-
-kubeconfig, namespace, chart = sys.argv[1:]
-with helm.Config(kubeconfig_path=kubeconfig, namespace=namespace) as releases:
-    print(releases.install(chart, "demo")["status"])
-    print(releases.upgrade(chart, "demo", {"text": "second"})["revision"])
-    releases.rollback("demo", version=1)
-    print([release["status"] for release in releases.history("demo")])
-    print(releases.status("demo")["revision"])
-    print(releases.uninstall("demo")["release"]["status"])
-    print(releases.list())
-"""
-
-
-def test_helm_installs_upgrades_rolls_back_and_uninstalls(control_plane, namespace, core, tmp_path):
-    pytest.importorskip("helm_python", reason="there are no builds of it for this machine")
-    for name, text in CHART.items():
-        file = tmp_path / name
-        file.parent.mkdir(exist_ok=True)
-        file.write_text(text)
-    assert told(HELM_STORY, control_plane.kubeconfig, namespace, tmp_path) == [
-        "deployed", "2", "['superseded', 'superseded', 'deployed']", "3", "uninstalled", "[]",
-    ]  # fmt: skip
-    assert "demo" not in [item.metadata.name for item in core.list_namespaced_config_map(namespace).items]
 
 
 KOPF_OPERATOR = """

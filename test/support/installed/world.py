@@ -104,9 +104,18 @@ class InstalledWorld(World):
         self.client = Client(load_config(self.kubeconfig), SystemClock())
         if self._inspected:
             self._cluster.call(lambda plane: plane.server.on_decision(self._decided))
-        self.apply()
-        self.give_secret(POOLS_NAMESPACE)
         self._pool = Pool(self.kubeconfig, POOLS_NAMESPACE, self.settings)
+        self.install()
+        return self
+
+    def install(self) -> None:
+        """What is there from the start."""
+        self.apply()
+        self.furnish()
+
+    def furnish(self) -> None:
+        """The Secret of the machines, and the pod that the manager's process stands for."""
+        self.give_secret(POOLS_NAMESPACE)
         pod = {
             "metadata": {"name": MANAGER_POD, "namespace": OWN, "labels": {"app.kubernetes.io/name": MANAGER}},
             "spec": {
@@ -115,7 +124,6 @@ class InstalledWorld(World):
             },
         }
         self.client.create_json(Pod, pod, OWN)
-        return self
 
     def __exit__(self, *error: object) -> None:
         for client in (*self._clients, self._pool.client):

@@ -8,12 +8,13 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
+from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_autoscaler.cli.doctor import examined
 from homelab_autoscaler.doctor.facts import Facts, Where
 from homelab_autoscaler.doctor.finding import Check, Verdict
-from homelab_autoscaler.doctor.objects import CustomResourceDefinition, Deployment
+from homelab_autoscaler.doctor.objects import CustomResourceDefinition
 from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.webhook.pki import make_authority
 

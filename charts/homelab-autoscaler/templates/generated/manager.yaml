@@ -1,0 +1,212 @@
+{{- /* Generated from config/ by hack/generate_chart.py. Do not edit. */}}
+---
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-job
+description: 'Pods of Homelab Autoscaler''s startup and shutdown Jobs.'
+preemptionPolicy: PreemptLowerPriority
+value: 1000000
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: {{ include "homelab-autoscaler.fullname" . | quote }}
+  namespace: '{{ .Release.Namespace }}'
+spec:
+  replicas: {{ include "homelab-autoscaler.replicas" . }}
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      {{- with .Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      labels:
+        app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+        {{- with merge (dict) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- with .Values.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      automountServiceAccountToken: true
+      containers:
+        - args:
+            - manager
+            {{- if .Values.allNamespaces.enabled }}
+            - --all-namespaces
+            {{- else }}
+            - '--namespace={{ .Values.pools.namespace }}'
+            {{- end }}
+            - '--webhook-address=:9443'
+            - --job-priority-class=homelab-autoscaler-job
+            {{- if .Values.certManager.enabled }}
+            - --webhook-cert-dir=/etc/webhook
+            {{- end }}
+            {{- if .Values.clusterAPI.enabled }}
+            - --cluster-api
+            {{- end }}
+            {{- if .Values.clusterAutoscaler.enabled }}
+            - '--autoscaler={{ .Release.Namespace }}/homelab-cluster-autoscaler'
+            {{- end }}
+            {{- if .Values.notify.enabled }}
+            - --notify-url-file=/etc/notify/url
+            {{- end }}
+            {{- if .Values.notify.enabled }}
+            - '--notify-format={{ .Values.notify.format }}'
+            {{- end }}
+            {{- if .Values.page.enabled }}
+            - '--page-address=:8443'
+            {{- end }}
+            {{- if .Values.wakeOnLan.enabled }}
+            - --wake-on-lan
+            {{- end }}
+            {{- with .Values.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          image: {{ include "homelab-autoscaler.image" . | quote }}
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: health
+            periodSeconds: 20
+            timeoutSeconds: 5
+          name: manager
+          ports:
+            - containerPort: 8080
+              name: metrics
+              protocol: TCP
+            - containerPort: 8081
+              name: health
+              protocol: TCP
+            - containerPort: 9443
+              name: webhook
+              protocol: TCP
+            - containerPort: 50051
+              name: grpc
+              protocol: TCP
+            {{- if .Values.page.enabled }}
+            - containerPort: 8443
+              name: page
+              protocol: TCP
+            {{- end }}
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: health
+            periodSeconds: 10
+            timeoutSeconds: 5
+          {{- with .Values.resources }}
+          resources:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          {{- with .Values.securityContext }}
+          securityContext:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          startupProbe:
+            failureThreshold: 60
+            httpGet:
+              path: /healthz
+              port: health
+            periodSeconds: 2
+          volumeMounts:
+            - mountPath: /tmp
+              name: tmp
+            {{- if .Values.certManager.enabled }}
+            - mountPath: /etc/webhook
+              name: webhook
+              readOnly: true
+            {{- end }}
+            {{- if .Values.notify.enabled }}
+            - mountPath: /etc/notify
+              name: notify
+              readOnly: true
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with .Values.image.pullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
+      enableServiceLinks: false
+      priorityClassName: {{ .Values.priorityClassName | quote }}
+      {{- with .Values.podSecurityContext }}
+      securityContext:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      serviceAccountName: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
+      terminationGracePeriodSeconds: 45
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      volumes:
+        - emptyDir:
+            medium: Memory
+            sizeLimit: '8Mi'
+          name: tmp
+        {{- if .Values.certManager.enabled }}
+        - name: webhook
+          secret:
+            defaultMode: 288
+            secretName: homelab-autoscaler-webhook
+        {{- end }}
+        {{- if .Values.notify.enabled }}
+        - name: notify
+          secret:
+            defaultMode: 288
+            secretName: '{{ .Values.notify.secretName }}'
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}

@@ -1,0 +1,158 @@
+{{- /* Generated from config/ by hack/generate_chart.py. Do not edit. */}}
+{{- if .Values.page.enabled }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+  namespace: '{{ .Release.Namespace }}'
+rules:
+  - apiGroups:
+      - ''
+    resourceNames:
+      - homelab-autoscaler-page
+    resources:
+      - secrets
+    verbs:
+      - get
+      - patch
+{{- end }}
+{{- end }}
+{{- if .Values.page.enabled }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+rules:
+  - apiGroups:
+      - authentication.k8s.io
+    resources:
+      - tokenreviews
+    verbs:
+      - create
+{{- end }}
+{{- end }}
+{{- if .Values.page.enabled }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page-reader
+rules:
+  - nonResourceURLs:
+      - /dashboard
+      - '/api/v1/*'
+    verbs:
+      - get
+{{- end }}
+{{- end }}
+{{- if .Values.page.enabled }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+  namespace: '{{ .Release.Namespace }}'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-page
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
+    namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- end }}
+{{- if .Values.page.enabled }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-page
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
+    namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- end }}
+{{- if .Values.page.enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+  namespace: '{{ .Release.Namespace }}'
+spec:
+  ports:
+    - name: page
+      port: 443
+      protocol: TCP
+      targetPort: page
+  selector:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+{{- end }}
+{{- if .Values.page.enabled }}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-page
+  namespace: '{{ .Release.Namespace }}'
+spec:
+  ingress:
+    - ports:
+        - port: page
+          protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+  policyTypes:
+    - Ingress
+{{- end }}
+{{- end }}

@@ -1,0 +1,114 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: homelab-cluster-autoscaler
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: homelab-cluster-autoscaler
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+data:
+  cloud-config.yaml: |
+    address: homelab-autoscaler-grpc.homelab-autoscaler-system.svc:50051
+    cert: /etc/homelab-autoscaler/tls.crt
+    key: /etc/homelab-autoscaler/tls.key
+    cacert: /etc/homelab-autoscaler/ca.crt
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: homelab-cluster-autoscaler
+  namespace: homelab-autoscaler-system
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  replicas: 1
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: cluster-autoscaler
+  template:
+    metadata:
+      labels:
+        # By this label the manager's network policy lets it in.
+        app.kubernetes.io/name: cluster-autoscaler
+    spec:
+      serviceAccountName: homelab-cluster-autoscaler
+      automountServiceAccountToken: true
+      enableServiceLinks: false
+      priorityClassName: system-cluster-critical
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      # Never on a machine that it may give back.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - key: infra.homecluster.dev/group
+                    operator: DoesNotExist
+      tolerations:
+        - key: node-role.kubernetes.io/control-plane
+          operator: Exists
+          effect: NoSchedule
+      containers:
+        - name: cluster-autoscaler
+          image: registry.k8s.io/autoscaling/cluster-autoscaler:v1.35.0
+          command: [/cluster-autoscaler]
+          args:
+            - --cloud-provider=externalgrpc
+            - --cloud-config=/etc/cluster-autoscaler/cloud-config.yaml
+            - --namespace=homelab-autoscaler-system
+            - --leader-elect-resource-name=homelab-cluster-autoscaler
+            # One for each key in the nodeReadinessTaints of your Groups; this is their default.
+            - --startup-taint=node.cilium.io/agent-not-ready
+          ports:
+            - name: http
+              containerPort: 8085
+              protocol: TCP
+          livenessProbe:
+            httpGet:
+              path: /health-check
+              port: http
+            periodSeconds: 20
+            timeoutSeconds: 5
+          resources:
+            requests:
+              cpu: 50m
+              memory: 128Mi
+            limits:
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: cloud-config
+              mountPath: /etc/cluster-autoscaler
+              readOnly: true
+            - name: client
+              mountPath: /etc/homelab-autoscaler
+              readOnly: true
+      volumes:
+        - name: cloud-config
+          configMap:
+            name: homelab-cluster-autoscaler
+        # It reads its certificate once, so the pod has to wait until the manager has made it.
+        - name: client
+          secret:
+            secretName: homelab-autoscaler-grpc-client
+            optional: false
+            defaultMode: 0440

@@ -1,0 +1,178 @@
+"""The life of a release, on any control plane."""
+
+import contextlib
+import json
+import shutil
+import subprocess
+import sys
+
+import pytest
+import yaml
+from installed.charted import CHART, ChartedWorld
+from installed.older import older_definitions
+from installed.world import OWN, ROOT
+from pages import blocks, commands
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, Pod, Secret
+from homelab_api.core.apps import Deployment
+from homelab_api.revision import SCHEMA
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.install.autoscaler import AUTOSCALER
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+
+pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
+
+WAIT = {"wait": "hookOnly", "timeout": 200}
+COLD = "example.com/cold"
+
+
+@pytest.fixture
+def world(tmp_path):
+    with ChartedWorld(tmp_path) as found:
+        yield found
+
+
+def identities(world):
+    kinds = "crd,namespaces,deployments,services,roles,clusterroles,validatingwebhookconfigurations,slots"
+    return set(world.kubectl("get", kinds, "-A", "-o", "jsonpath={.items[*].metadata.uid}").stdout.split())
+
+
+def container(world):
+    return world.client.get(Deployment, MANAGER, OWN).spec.template.spec.containers[0]
+
+
+def unknown_taints(world):
+    said = world.client.get(Group, "pool", POOLS_NAMESPACE).status.conditions
+    return "".join(entry.message for entry in said if (entry.type, entry.status) == ("StartupTaintUnknown", "True"))
+
+
+def authority(world):
+    return world.kubectl("get", "validatingwebhookconfiguration", MANAGER, "-o", "jsonpath={..caBundle}").stdout
+
+
+@contextlib.contextmanager
+def autoscaler(world, folder):
+    """The small autoscaler with the account, the file and the certificate that the chart gives the real one."""
+    with world.autoscaler():
+        secret = world.client.get(Secret, "homelab-autoscaler-grpc-client", OWN)
+    for key in secret.data:
+        (folder / key).write_bytes(secret.entry(key))
+    text = world.client.get(ConfigMap, AUTOSCALER, OWN).data["cloud-config.yaml"]
+    text = text.replace(f"homelab-autoscaler-grpc.{OWN}.svc:50051", f"127.0.0.1:{world.grpc_port}")
+    (folder / "cloud").write_text(text.replace("/etc/homelab-autoscaler", str(folder)))
+    kubeconfig = world.kubeconfig_of(f"system:serviceaccount:{OWN}:{AUTOSCALER}")
+    flags = [f"--kubeconfig={kubeconfig}", f"--cloud-config={folder / 'cloud'}", "--speed=5"]
+    with subprocess.Popen([sys.executable, "-m", "homelab_simulation.autoscaler", *flags]) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def older_chart(folder):
+    chart = shutil.copytree(CHART, folder / "older")
+    crds = "\n---\n".join(map(json.dumps, older_definitions()))
+    (chart / "templates/generated/crd.yaml").write_text("{{ if .Values.crds.enabled }}\n" + crds + "\n{{ end }}")
+    said = {"appVersion": "0.0.1", "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA - 1)}}
+    (chart / "Chart.yaml").write_text(json.dumps(yaml.safe_load((chart / "Chart.yaml").read_text()) | said))
+    return chart
+
+
+def test_a_release_switches_a_machine_goes_back_and_leaves_only_when_nothing_needs_it(helm, world, tmp_path):
+    values = yaml.safe_load(blocks("chart.md", "yaml")[0]) | world.values()
+    values["clusterAutoscaler"]["nodeSelector"] = {"runs": "nowhere"}
+    pool = world.pool()
+    with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OWN, qps=200) as releases:
+        release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
+        assert "adoptRunningMachines: true" in release["notes"].splitlines()[0]
+        (label,) = commands("chart.md", "kubectl")
+        assert label in release["notes"]
+        world.shell(f"{label}; kubectl wait crd --all --for=condition=Established --timeout=80s")
+        without_crds = values | {"crds": {"enabled": False}}
+        with pytest.raises(helm.HelmError, match="would delete the CRDs"):
+            releases.upgrade(CHART, MANAGER, without_crds, **WAIT)
+
+        world.furnish()
+        template = {"capacity": {"cpu": "4", "memory": "8Gi"}, "labels": {"work": "here"}}
+        pool.create_group(template=template, nodeReadinessTaints=[{"key": COLD, "effect": "NoSchedule"}])
+        machine = world.machine(pool, announce_shutdown=True)
+        with world.manager(*(flag for flag in container(world).args[1:] if "-address=" not in flag)):
+            work = {"nodeSelector": {"work": "here"}, "containers": [{"name": "c", "image": "i", "command": ["true"]}]}
+            body = {"metadata": {"name": "work"}, "spec": {**work, "restartPolicy": "Never"}}
+            world.client.create_json(Pod, body, "default")
+            with autoscaler(world, tmp_path):
+                pool.until("a machine is asked for", pool.claims)
+            pool.until("it is on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
+            pool.until("the pool names the flag", lambda: f"--startup-taint={COLD}" in unknown_taints(world))
+            pool.until("admission has its authority", lambda: authority(world))
+            bundle = authority(world)
+            values["clusterAutoscaler"]["startupTaints"] = [COLD]
+            releases.upgrade(CHART, MANAGER, values, **WAIT)
+            assert authority(world) == bundle
+            pool.until("the pool is content", lambda: not unknown_taints(world))
+            pool.delete_slot(machine)
+            pool.until("the slot went", lambda: pool.slot_or_none(machine) is None)
+            pool.until(
+                "its pool is free", lambda: not world.client.get(Group, "pool", POOLS_NAMESPACE).metadata.finalizers
+            )
+            assert world.commands(machine) == ["on", "off"]
+        assert "forbidden" not in world.log().lower()
+
+        world.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
+        power, before, older = pool.slot("rack-1").spec.power, identities(world), older_chart(tmp_path)
+        with pytest.raises(helm.HelmError, match=r"add --set crds\.enabled=false"):
+            releases.upgrade(older, MANAGER, values, **WAIT)
+        releases.upgrade(older, MANAGER, without_crds, **WAIT)
+        assert container(world).image.endswith(":0.0.1")
+        world.kubectl("annotate", "-n", POOLS_NAMESPACE, "slot", "rack-1", "written=anew")
+        assert pool.slot("rack-1").spec.power == power is not None
+
+        with pytest.raises(helm.HelmError, match="uninstall-check"):
+            releases.uninstall(MANAGER, **WAIT)
+        told = (tmp_path / "homelab-autoscaler.log").read_text()
+        assert f"{POOLS_NAMESPACE}/rack-1" in told
+        assert before <= identities(world)
+        releases.rollback(MANAGER, version=3, **WAIT)
+        releases.upgrade(CHART, MANAGER, values, **WAIT)
+        assert not container(world).image.endswith(":0.0.1")
+
+        world.kubectl("delete", "-n", POOLS_NAMESPACE, "slots", "--all")
+        releases.uninstall(MANAGER, **WAIT)
+        kinds = "deployments,jobs,services,serviceaccounts,roles,clusterroles,clusterrolebindings"
+        pool.until("all is gone", lambda: "homelab" not in world.kubectl("get", kinds, "-A", "-o", "name").stdout)
+        assert world.client.get(Secret, "bmc", POOLS_NAMESPACE)
+
+        options = (
+            "agent",
+            "allNamespaces",
+            "clusterAPI",
+            "dashboard",
+            "highAvailability",
+            "notify",
+            "page",
+            "wakeOnLan",
+        )
+        values |= {name: {"enabled": True} for name in options}
+        assert releases.install(CHART, MANAGER, values, **WAIT)["status"] == "deployed"
+        assert world.client.get(Group, "pool", POOLS_NAMESPACE)
+
+
+def test_helm_takes_over_from_kustomize_by_the_commands_of_the_page(world, tmp_path):
+    """With the program `helm`: its SDK cannot be told to take ownership."""
+    world.kubectl("apply", "-k", str(ROOT / "config/default"))
+    world.kubectl("wait", "crd", "--all", "--for=condition=Established", "--timeout=80s")
+    world.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
+    before = identities(world)
+    shutil.copytree(CHART.parent, tmp_path / "charts")
+    (tmp_path / "values.yaml").write_text("image: {tag: taken}")
+    world.shell(*blocks("from-kustomize.md", "sh"), tmp_path)
+    assert container(world).image.endswith(":taken")
+
+    (tmp_path / "values.yaml").write_text("{extraArgs: [--observe], uninstall: {force: true}}")
+    world.shell(commands("chart.md", "helm upgrade")[0], tmp_path)
+    assert "--observe" in container(world).args
+    assert before <= identities(world)
+    world.shell(*commands("chart.md", "helm uninstall"))
+    assert not world.client.list(Deployment, OWN).items
+    assert world.pool().slot("rack-1").spec.power

@@ -1,0 +1,184 @@
+"""What Helm makes of the chart, without a cluster."""
+
+import json
+import os
+import re
+
+import pytest
+import yaml
+from installed.charted import CHART
+from installed.world import OWN, ROOT, kubectl
+from pages import DOCS
+
+from homelab_autoscaler.cli.version import package_version
+from homelab_autoscaler.install.autoscaler import AUTOSCALER
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+
+pytestmark = pytest.mark.chart
+
+CONFIG = ROOT / "config"
+ROWS = re.findall(r"^\|.*\| (`.*`) \| `(.*)` \|$", (DOCS / "chart.md").read_text(), re.MULTILINE)
+OPTIONS = {folder: [f"{path}=true" for path in re.findall("`(.*?)`", values)] for values, folder in ROWS}
+"""Folder of config/ to its values, as the page tells people."""
+EVERYTHING = [value for values in OPTIONS.values() for value in values]
+PARTS = [entry[3:] for entry in yaml.safe_load((CONFIG / "default/kustomization.yaml").read_text())["resources"]]
+
+
+def objects(*texts):
+    bodies = [body for text in texts for body in yaml.load_all(text, yaml.CSafeLoader) if body]
+    found = {(body["kind"], body["metadata"].get("namespace"), body["metadata"]["name"]): body for body in bodies}
+    assert len(found) == len(bodies)
+    return found
+
+
+@pytest.fixture(scope="module")
+def texts(helm):
+    """Renders with values as `--set` takes them; without the CRDs, which are long, unless they are asked for."""
+    with helm.Chart.load(CHART) as chart:
+
+        def rendered(*values, namespace=OWN):
+            said = ",".join(["crds.enabled=false", "clusterAutoscaler.kubernetesMinor=35", *values])
+            files = chart.render(helm.parse_set_string(said), name="any", namespace=namespace)
+            return [text for name, text in sorted(files.items()) if name.endswith(".yaml")]
+
+        yield rendered
+
+
+def without_helms(body):
+    for part in ("labels", "annotations"):
+        marks = body["metadata"].pop(part, None) or {}
+        if kept := {key: value for key, value in marks.items() if not re.match(r"helm\.sh/|.*/managed-by$", key)}:
+            body["metadata"][part] = kept
+    return body
+
+
+def test_every_folder_of_config_has_its_value():
+    folders = {path.parent.relative_to(CONFIG).as_posix() for path in CONFIG.rglob("kustomization.yaml")}
+    assert folders - {"default", "samples", *PARTS} == set(OPTIONS)
+
+
+@pytest.mark.parametrize("option", ["none", "all", *OPTIONS])
+def test_the_chart_is_what_kustomize_makes_field_by_field(texts, tmp_path, option):
+    folders = {"none": [], "all": sorted(set(OPTIONS) - {"agent"})}.get(option, [option])
+    with_crds = option not in OPTIONS
+    config = os.path.relpath(CONFIG, tmp_path)
+    agents = [name for name in folders if name.startswith("agent")]
+    base = ["default"] if with_crds else [name for name in PARTS if name != "crd"]
+    overlay = {
+        "resources": [f"{config}/{name}" for name in (*base, *agents)],
+        "components": [f"{config}/{name}" for name in folders if name not in agents],
+        "images": [{"name": MANAGER, "newTag": package_version()}] if agents else [],
+    }
+    (tmp_path / "kustomization.yaml").write_text(json.dumps(overlay))
+    wanted = objects(kubectl("kustomize", str(tmp_path)).stdout)
+    del wanted["Namespace", None, OWN]
+
+    values = [value for folder in folders for value in OPTIONS[folder]]
+    made = objects(*texts(*values, f"crds.enabled={with_crds}", "uninstall.force=true"))
+    assert made.keys() == wanted.keys()
+    for key, body in made.items():
+        assert without_helms(body) == wanted[key]
+
+
+def test_lint_finds_nothing(helm):
+    for values in ({}, helm.parse_set_string(",".join([*EVERYTHING, "clusterAutoscaler.kubernetesMinor=33"]))):
+        report = helm.lint(CHART, values, strict=True, kube_version="v1.30.0")
+        assert [message for message in report["messages"] if message["severity"] > 1] == []
+    assert not [path for path in CHART.rglob("*.*") if re.search(r"\.Capabilities|caBundle", path.read_text())]
+
+
+def leaves(schema, defaults, path=""):
+    for key in schema["properties"].keys() & defaults.keys():
+        part = schema["properties"][key]
+        if "required" in part:
+            yield from leaves(part, defaults[key], f"{path}{key}.")
+        else:
+            yield f"{path}{key}", part, defaults[key]
+
+
+def another(path, schema):
+    """What follows the path in a `--set` that changes the value."""
+    special = {
+        "digest": f"=sha256:{'0' * 64}",
+        "interval": "=7s",
+        "kubernetesMinor": "=33",
+        "resources": ".limits.cpu=7",
+    }
+    by_type = {"string": "=other", "integer": "=7", "object": ".other=other"}
+    if "enum" in schema:
+        return f"={schema['enum'][-1]}"
+    if schema["type"] == "array":
+        return "={other}" if schema["items"]["type"] == "string" else "[0].name=other"
+    return special.get(path.rpartition(".")[2]) or by_type[schema["type"]]
+
+
+def test_every_value_changes_something_and_leaves_yaml(texts):
+    schema = json.loads((CHART / "values.schema.json").read_text())
+    base = [*EVERYTHING, "highAvailability.enabled=false", "crds.enabled=true"]
+    before = texts(*base)
+    for path, part, default in leaves(schema, yaml.safe_load((CHART / "values.yaml").read_text())):
+        if f"{path}=true" in EVERYTHING or path == "crds.enabled":
+            continue
+        change = f"={not default}" if isinstance(default, bool) else another(path, part)
+        changed = [new for old, new in zip(before, texts(*base, path + change), strict=True) if new != old]
+        assert changed, path
+        assert all(isinstance(body, dict) for text in changed for body in yaml.load_all(text, yaml.CSafeLoader)), path
+
+
+def test_other_names_and_namespaces_are_followed_everywhere(texts):
+    names = ["nameOverride=power", "fullnameOverride=switch", "serviceAccount.name=robot", "pools.namespace=cellar"]
+    rendered = texts(*EVERYTHING, *names, "allNamespaces.prepare={attic}", "commonLabels.team=a", namespace="ops")
+    text, made = "".join(rendered), objects(*rendered)
+    assert OWN not in text
+    assert POOLS_NAMESPACE not in text
+    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot"}
+    pod = made["Deployment", "ops", "switch"]["spec"]["template"]
+    assert pod["spec"]["serviceAccountName"] == "robot"
+    for (kind, namespace, _), body in made.items():
+        assert body["metadata"]["labels"]["team"] == "a"
+        if kind.endswith("RoleBinding"):
+            assert (body["roleRef"]["kind"], namespace, body["roleRef"]["name"]) in made
+            assert all((entry["kind"], entry["namespace"], entry["name"]) in made for entry in body["subjects"])
+        if kind == "Service":
+            assert body["spec"]["selector"].items() & pod["metadata"]["labels"].items()
+    assert (
+        made["ValidatingAdmissionPolicyBinding", None, f"{MANAGER}-wake-image"]["spec"]["paramRef"]["name"] == "switch"
+    )
+    assert ("ValidatingWebhookConfiguration", None, MANAGER) in made
+    # No policy guards a further namespace, so it is not opened for wake packets.
+    assert made["Namespace", None, "attic"]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
+    assert ("ServiceAccount", "attic", f"{MANAGER}-job") in made
+
+
+@pytest.mark.parametrize(
+    ("minor", "tag", "later"),
+    [
+        ("31", "v1.31.0", set()),
+        ("1.32", "v1.32.0", {"volumeattachments"}),
+        ("36", "v1.36.0", {"volumeattachments", "resourceslices"}),
+    ],
+)
+def test_the_autoscalers_image_and_rights_are_those_of_its_release(texts, minor, tag, later):
+    made = objects(*texts("clusterAutoscaler.enabled=true", f"clusterAutoscaler.kubernetesMinor={minor}"))
+    assert made["Deployment", OWN, AUTOSCALER]["spec"]["template"]["spec"]["containers"][0]["image"].endswith(f":{tag}")
+    granted = {name for rule in made["ClusterRole", None, AUTOSCALER]["rules"] for name in rule["resources"]}
+    assert granted & {"volumeattachments", "resourceslices"} == later
+
+
+@pytest.mark.parametrize(
+    ("values", "says"),
+    [
+        ("replicas=2", "'replicas' not allowed"),
+        ("agent.enable=true", "'enable' not allowed"),
+        ("replicaCount=two", "replicaCount"),
+        ("networkPolicy.jobsReach=null", "jobsReach"),
+        (r"podLabels.app\.kubernetes\.io/name=mine", "podLabels"),
+        ("clusterAutoscaler.enabled=true,clusterAutoscaler.kubernetesMinor=", "give that of your cluster"),
+        ("clusterAutoscaler.kubernetesMinor=28", "kubernetesMinor"),
+        (f"pools.namespace={OWN}", "choose another"),
+        ("allNamespaces.prepare={attic}", "set allNamespaces.enabled"),
+    ],
+)
+def test_values_that_make_no_sense_are_refused_by_name(helm, texts, values, says):
+    with pytest.raises(helm.HelmError, match=says):
+        texts(values)

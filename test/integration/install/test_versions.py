@@ -1,0 +1,96 @@
+"""Program and definitions of different versions, and the way out, with kubectl."""
+
+import shutil
+import subprocess
+import sys
+
+import pytest
+import yaml
+from installed.charted import ChartedWorld
+from installed.older import older_definitions
+from installed.world import OWN, ROOT
+from pages import DOCS, blocks
+
+from homelab_api import names
+from homelab_api.core import Lease
+from homelab_api.revision import SCHEMA
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.cli.kinds import CustomResourceDefinition
+from homelab_autoscaler.cli.schema_guard import SchemaGuard
+from homelab_autoscaler.cli.uninstall_check import uninstall_check
+from homelab_autoscaler.install.rights import LEASE
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
+
+pytestmark = pytest.mark.timeout(400)
+
+
+@pytest.fixture
+def world(tmp_path):
+    with ChartedWorld(tmp_path) as found:
+        found.kubectl("apply", "-k", str(ROOT / "config/default"))
+        found.kubectl("wait", "crd", "--all", "--for=condition=Established", "--timeout=80s")
+        found.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
+        yield found
+
+
+def number(world, said):
+    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SCHEMA: said}}})
+    world.client.patch(CustomResourceDefinition, Group.resource.group_resource, None, patch)
+
+
+def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
+    guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), every=0.01)
+    for said in (None, "new", str(SCHEMA - 1)):
+        number(world, said)
+        with pytest.raises(CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA}.* manifests crds"):
+            guard.run(StopSignal())
+
+    flags = [f"--kubeconfig={world.kubeconfig}", f"--namespace={POOLS_NAMESPACE}", f"--own-namespace={OWN}"]
+    flags += ["--health-address=", "--metrics-address=", "--grpc-address=", "--retry-period=0.2", "--lease-duration=1h"]
+    command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
+    assert (done.returncode, "does not lead" in done.stderr) == (1, True), done.stderr
+    assert not world.client.list(Lease, OWN).items
+
+    number(world, str(SCHEMA + 1))
+    held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
+    world.client.create_json(Lease, {"metadata": {"name": LEASE}, "spec": held}, OWN)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as standby:
+        try:
+            assert any("starting" in line for line in standby.stdout)
+            number(world, str(SCHEMA - 1))
+            world.client.delete(Lease, LEASE, OWN)
+            said, _ = standby.communicate(timeout=120)
+        finally:
+            standby.kill()
+    assert (standby.returncode, "does not lead" in said) == (1, True), said
+    assert world.pool().slot("rack-1").status.phase is None
+
+
+def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(world, tmp_path, capsys):
+    pool = world.pool()
+    power = pool.slot("rack-1").spec.power
+    older = shutil.copytree(ROOT / "config", tmp_path / "older" / "config")
+    (older / "crd/all.yaml").write_text(yaml.dump_all(older_definitions(), Dumper=yaml.CSafeDumper))
+    (older / "crd/kustomization.yaml").write_text("resources: [all.yaml]")
+    (way_back,) = (text for text in blocks("install.md", "sh") if "crd$" in text)
+    world.shell(way_back, older.parent)
+    SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
+    held = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
+    assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, held).spec.power == power is not None
+
+    world.kubectl("apply", "-k", str(older / "crd"))
+    pool.until("the older definition drops it", lambda: pool.slot("rack-1").spec.power is None)
+
+    (group,) = world.client.list(Group, POOLS_NAMESPACE).items
+    world.client.patch(Group, group.name, POOLS_NAMESPACE, held)
+    with pytest.raises(CommandError, match="still needed"):
+        uninstall_check(kubeconfig=world.kubeconfig)
+    told = capsys.readouterr().out
+    assert all(f"{POOLS_NAMESPACE}/{name}\n" in told for name in (group.name, "rack-1", "rack-2"))
+    page = " ".join((DOCS / "install.md").read_text().split())
+    assert [line for line in told.splitlines() if line.startswith("  ") and line.strip() not in page] == []
+    world.shell(told.partition("stay on:")[2].partition("Then keep")[0])
+    uninstall_check(kubeconfig=world.kubeconfig)

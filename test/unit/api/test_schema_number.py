@@ -1,0 +1,32 @@
+"""The schema number grows with the fields of the kinds."""
+
+import hashlib
+
+from homelab_api import names
+from homelab_api.crd import definitions
+from homelab_api.revision import FIELDS, SCHEMA
+
+
+def fields(schema, path):
+    """A line for each field, with what decides whether a value of it is kept."""
+    kept = schema.get("x-kubernetes-preserve-unknown-fields", False)
+    yield f"{path} {schema.get('type')} {sorted(schema.get('enum', []))} {kept}"
+    below = {**schema.get("properties", {}), "[]": schema.get("items"), "*": schema.get("additionalProperties")}
+    for name, part in below.items():
+        if isinstance(part, dict):
+            yield from fields(part, f"{path}.{name}")
+
+
+def test_other_fields_take_a_new_number():
+    crds = definitions()
+    lines = [
+        line
+        for crd in crds
+        for version in crd["spec"]["versions"]
+        for line in fields(version["schema"]["openAPIV3Schema"], f"{crd['metadata']['name']}/{version['name']}")
+    ]
+    digest = hashlib.sha256("\n".join(sorted(lines)).encode()).hexdigest()[:16]
+    assert FIELDS[-1] == digest, (
+        f'append "{digest}" to FIELDS in api/homelab_api/revision.py, then run generate_crds.py and generate_chart.py'
+    )
+    assert {crd["metadata"]["annotations"][names.ANNOTATION_SCHEMA] for crd in crds} == {str(SCHEMA)}
