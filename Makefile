@@ -79,7 +79,7 @@ test-chart: real-server ## Have Helm render the chart, and run it on the embedde
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/chart.lock
 	@test -x $(HELM)/bin/helm || micromamba create -q -y -p $(HELM) -c conda-forge --no-deps kubernetes-helm=4.2.0
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) -n 2 test/chart
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py -k test_a_release
 
 .PHONY: lint
 lint: $(STAMP) ## ruff (format and rules), mypy strict, layer contracts

@@ -59,7 +59,7 @@ def machine_report(machine: Machine, energy: Energy, readings: Readings, setting
 
 
 def _on(machine: Machine, *, doubted: bool) -> bool | None:
-    if words.speaks(machine.node):
+    if words.speaks(machine.node) or machine.slot.spec.too_new:
         return True
     return False if machine.knows(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not doubted else None
 

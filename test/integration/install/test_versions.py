@@ -48,7 +48,14 @@ def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
             guard.run(StopSignal())
 
     flags = [f"--kubeconfig={world.kubeconfig}", f"--namespace={POOLS_NAMESPACE}", f"--own-namespace={OWN}"]
-    flags += ["--health-address=", "--metrics-address=", "--grpc-address=", "--retry-period=0.2", "--lease-duration=1h"]
+    flags += [
+        "--page-address=",
+        "--health-address=",
+        "--metrics-address=",
+        "--grpc-address=",
+        "--retry-period=0.2",
+        "--lease-duration=1h",
+    ]
     command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]
     done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
     assert (done.returncode, "does not lead" in done.stderr) == (1, True), done.stderr
