@@ -7,7 +7,6 @@ from typing import Annotated, Final
 import typer
 
 from homelab_autoscaler.cli.app import single
-from homelab_autoscaler.cli.cluster import autoscaler_named
 from homelab_autoscaler.cli.failure import UsageError
 from homelab_autoscaler.cli.heap import return_large_blocks
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
@@ -288,7 +287,7 @@ def manager(
             job_priority_class=job_priority_class,
             driver_image=driver_image,
             own_node=own_node,
-            autoscaler=autoscaler_named(autoscaler) if autoscaler else None,
+            autoscaler=autoscaler,
             workers=workers,
             cluster_api=cluster_api,
             time_factor=time_factor,

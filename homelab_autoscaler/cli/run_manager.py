@@ -9,7 +9,7 @@ import structlog
 
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.cli.cluster import check_cluster, cluster_config
+from homelab_autoscaler.cli.cluster import autoscaler_named, check_cluster, cluster_config
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.cli.listening import check_free
 from homelab_autoscaler.cli.run_notices import NoticeFlags, add_notices
@@ -29,7 +29,6 @@ from homelab_autoscaler.runtime import LeaderElectionOptions, Manager, ManagerOp
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime import ClientConfig
     from homelab_autoscaler.settings import Settings
 
@@ -85,7 +84,7 @@ class ManagerFlags:
     workers: int
     cluster_api: bool
     time_factor: float
-    autoscaler: tuple[str, str] | None = None
+    autoscaler: str = ""
     observe: bool = False
     notices: NoticeFlags = field(default_factory=NoticeFlags)
     numbers: Mapping[str, str | None] = field(default_factory=dict)
@@ -198,9 +197,10 @@ def _provider(flags: ManagerFlags, manager: Manager, settings: Settings, pools: 
     )
 
 
-def _unknown_taints(deployment: tuple[str, str], manager: Manager, settings: Settings) -> Callable[[Group], str]:
+def _unknown_taints(named: str, manager: Manager, settings: Settings) -> Callable[[Group], str]:
     from homelab_autoscaler.provider.autoscaler_flags import AutoscalerFlags  # noqa: PLC0415 - memory of those without
 
+    deployment = autoscaler_named(named)
     return AutoscalerFlags(manager.client, manager.clock, deployment, settings.idle_resync / 2).unknown_taints
 
 

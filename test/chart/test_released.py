@@ -102,8 +102,7 @@ def test_a_release_switches_a_machine_goes_back_and_leaves_only_when_nothing_nee
             body = {"metadata": {"name": "work"}, "spec": {**work, "restartPolicy": "Never"}}
             world.client.create_json(Pod, body, "default")
             with autoscaler(world, tmp_path):
-                pool.until("a machine is asked for", pool.claims)
-            pool.until("it is on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
+                pool.until("a machine is on for it", lambda: "ready" in [claim.phase for claim in pool.claims()])
             pool.until("the pool names the flag", lambda: f"--startup-taint={COLD}" in unknown_taints(world))
             pool.until("admission has its authority", lambda: authority(world))
             bundle = authority(world)

@@ -18,6 +18,7 @@ def test_the_controllers_know_the_managers_node_and_pod(monkeypatch):
     monkeypatch.setattr(run_manager, "cluster_config", lambda *_: ClientConfig.for_url("http://nowhere.invalid"))
     for asks in ("check_cluster", "check_free", "manager_user"):
         monkeypatch.setattr(run_manager, asks, lambda *_: "")
+    monkeypatch.setattr(run_manager.SchemaGuard, "check", lambda _: None)
     for changes_the_process in ("configure_logs", "return_large_blocks"):
         monkeypatch.setattr(manager, changes_the_process, lambda *_: None)
     pod = {"POD_NAME": "manager-0", "POD_NAMESPACE": "own", "NODE_NAME": "desk"}
