@@ -78,7 +78,7 @@ CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m chart
 test-chart: real-server ## Have Helm render the chart, and run it on the embedded and a real API server (needs micromamba)
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/chart.lock
 	@test -x $(HELM)/bin/helm || micromamba create -q -y -p $(HELM) -c conda-forge --no-deps kubernetes-helm=4.2.0
-	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) -n 2 test/chart
+	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py -k test_a_release
 
 .PHONY: lint
