@@ -1,5 +1,7 @@
 """The install as a person does it: kubectl apply -k, once, again, with each component, and away again."""
 
+import os
+
 import pytest
 import yaml
 from installed.world import ROOT, kubectl
@@ -48,18 +50,14 @@ def test_the_default_install_applies_repeats_without_a_change_takes_the_samples_
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
-def test_each_component_builds_upon_the_default_install(component, tmp_path_factory):
-    overlay = ROOT / "config" / f".overlay-{component.replace('/', '-')}"
-    content = {"resources": ["../default"], "components": [f"../{component}"]}
-    overlay.mkdir()
-    try:
-        (overlay / "kustomization.yaml").write_text(yaml.safe_dump(content))
-        built = list(yaml.safe_load_all(kubectl("kustomize", str(overlay)).stdout))
-    finally:
-        (overlay / "kustomization.yaml").unlink()
-        overlay.rmdir()
+def test_each_component_builds_upon_the_default_install(component, tmp_path):
+    config = os.path.relpath(ROOT / "config", tmp_path)
+    content = {"resources": [f"{config}/default"], "components": [f"{config}/{component}"]}
+    (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
+    built = list(yaml.safe_load_all(kubectl("kustomize", str(tmp_path)).stdout))
     plain = list(yaml.safe_load_all(kubectl("kustomize", DEFAULT).stdout))
-    assert len(built) > len(plain)
+    assert len(built) >= len(plain)
+    assert built != plain
     deployment = next(body for body in built if body["kind"] == "Deployment")
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]
     assert ("--all-namespaces" in arguments) == ("all-namespaces" in component)

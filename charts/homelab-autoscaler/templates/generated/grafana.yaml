@@ -574,7 +574,7 @@ data:
         {
           "id": 12,
           "type": "row",
-          "title": "Boots and shutdowns",
+          "title": "Energy and cost",
           "collapsed": false,
           "panels": [],
           "gridPos": {
@@ -586,6 +586,340 @@ data:
         },
         {
           "id": 13,
+          "type": "stat",
+          "title": "Watts now",
+          "description": "`homelab_autoscaler_slot_power_watts`: What a machine draws now; always declared, since no meter is polled.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (source) (max by (group, slot, source) (homelab_autoscaler_slot_power_watts{job=~\"$job\",group=~\"$group\"}))",
+              "legendFormat": "{{ "{{" }}source}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "watt",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "colorMode": "none",
+            "graphMode": "none",
+            "textMode": "value_and_name"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 22,
+            "w": 6,
+            "h": 4
+          }
+        },
+        {
+          "id": 14,
+          "type": "stat",
+          "title": "Energy",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy of a machine, measured or declared; a meter's comes at the shutdown. Restarts with the manager.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (source) (increase(homelab_autoscaler_slot_energy_joules_total{job=~\"$job\",group=~\"$group\"}[$__range])) / 3600000",
+              "legendFormat": "{{ "{{" }}source}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "kwatth",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "colorMode": "none",
+            "graphMode": "none",
+            "textMode": "value_and_name"
+          },
+          "gridPos": {
+            "x": 6,
+            "y": 22,
+            "w": 6,
+            "h": 4
+          }
+        },
+        {
+          "id": 15,
+          "type": "stat",
+          "title": "Saved against always on, as declared",
+          "description": "`homelab_autoscaler_slot_energy_saved_joules_total`: Energy that a machine would have used more, had it idled instead of being off; by declared watts. Restarts with the manager.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(increase(homelab_autoscaler_slot_energy_saved_joules_total{job=~\"$job\",group=~\"$group\"}[$__range])) / 3600000",
+              "legendFormat": "Saved against always on, as declared",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "kwatth",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "colorMode": "none",
+            "graphMode": "none",
+            "textMode": "value"
+          },
+          "gridPos": {
+            "x": 12,
+            "y": 22,
+            "w": 6,
+            "h": 4
+          }
+        },
+        {
+          "id": 16,
+          "type": "stat",
+          "title": "Cost",
+          "description": "`homelab_autoscaler_slot_cost_total`: What a machine's energy cost, at its pool's price. Restarts with the manager.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (currency) (increase(homelab_autoscaler_slot_cost_total{job=~\"$job\",group=~\"$group\"}[$__range]))",
+              "legendFormat": "{{ "{{" }}currency}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "none",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "decimals": 2
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "colorMode": "none",
+            "graphMode": "none",
+            "textMode": "value_and_name"
+          },
+          "gridPos": {
+            "x": 18,
+            "y": 22,
+            "w": 6,
+            "h": 4
+          }
+        },
+        {
+          "id": 17,
+          "type": "timeseries",
+          "title": "Watts",
+          "description": "`homelab_autoscaler_slot_power_watts`: What a machine draws now; always declared, since no meter is polled.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (group, source) (max by (group, slot, source) (homelab_autoscaler_slot_power_watts{job=~\"$job\",group=~\"$group\"}))",
+              "legendFormat": "{{ "{{" }}group}} {{ "{{" }}source}}",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "watt",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 26,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 18,
+          "type": "bargauge",
+          "title": "Most energy",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy of a machine, measured or declared; a meter's comes at the shutdown. Restarts with the manager.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(10, sum by (group, slot, source) (increase(homelab_autoscaler_slot_energy_joules_total{job=~\"$job\",group=~\"$group\"}[$__range])) / 3600000 > 0)",
+              "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} {{ "{{" }}source}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "kwatth",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "displayName": "${__field.labels.group}/${__field.labels.slot} ${__field.labels.source}"
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "orientation": "horizontal",
+            "displayMode": "basic"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 26,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 19,
+          "type": "bargauge",
+          "title": "Longest on",
+          "description": "`homelab_autoscaler_slot_on_seconds_total`: Time for which a machine was on. Restarts with the manager.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(10, sum by (group, slot) (increase(homelab_autoscaler_slot_on_seconds_total{job=~\"$job\",group=~\"$group\"}[$__range])))",
+              "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "displayName": "${__field.labels.group}/${__field.labels.slot}"
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "orientation": "horizontal",
+            "displayMode": "basic"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 26,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 20,
+          "type": "row",
+          "title": "Boots and shutdowns",
+          "collapsed": false,
+          "panels": [],
+          "gridPos": {
+            "x": 0,
+            "y": 34,
+            "w": 24,
+            "h": 1
+          }
+        },
+        {
+          "id": 21,
           "type": "bargauge",
           "title": "Boots",
           "description": "`homelab_autoscaler_boot_attempts_total`: Boots that ended: ready, failed, or interrupted through no fault of the machine.",
@@ -626,13 +960,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 22,
+            "y": 35,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 14,
+          "id": 22,
           "type": "bargauge",
           "title": "Drains",
           "description": "`homelab_autoscaler_drains_total`: Drains before a shutdown that ended: cleared, timeout (by their limit), or aborted (the machine stays on).",
@@ -673,13 +1007,13 @@ data:
           },
           "gridPos": {
             "x": 6,
-            "y": 22,
+            "y": 35,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 15,
+          "id": 23,
           "type": "bargauge",
           "title": "Jobs",
           "description": "`homelab_autoscaler_jobs_ended_total`: Jobs (probe, reclaim, shutdown, startup) that ended: succeeded, failed, timeout, withdrawn before their release, or deleted after it.",
@@ -720,13 +1054,13 @@ data:
           },
           "gridPos": {
             "x": 12,
-            "y": 22,
+            "y": 35,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 16,
+          "id": 24,
           "type": "bargauge",
           "title": "Ends of claims",
           "description": "`homelab_autoscaler_claims_ended_total`: Claims that ended, failed or completed, by reason.",
@@ -767,13 +1101,13 @@ data:
           },
           "gridPos": {
             "x": 18,
-            "y": 22,
+            "y": 35,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 17,
+          "id": 25,
           "type": "timeseries",
           "title": "Time to boot",
           "description": "`homelab_autoscaler_boot_duration_seconds`: From the release of the startup Job until the machine takes work.",
@@ -818,13 +1152,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 30,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 18,
+          "id": 26,
           "type": "timeseries",
           "title": "Time to drain",
           "description": "`homelab_autoscaler_drain_duration_seconds`: From the cordon until the pods have left or the limit is reached.",
@@ -869,13 +1203,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 30,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 19,
+          "id": 27,
           "type": "timeseries",
           "title": "Attempts of the worst machine",
           "description": "`homelab_autoscaler_slot_failed_boot_attempts`: Boots of a machine that failed in a row; 0 once it was ready.\n\n`homelab_autoscaler_slot_shutdown_attempts`: Shutdown Jobs so far of a machine that is to go off; 0 of any other.",
@@ -920,26 +1254,26 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 30,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 20,
+          "id": 28,
           "type": "row",
           "title": "Manager",
           "collapsed": false,
           "panels": [],
           "gridPos": {
             "x": 0,
-            "y": 38,
+            "y": 51,
             "w": 24,
             "h": 1
           }
         },
         {
-          "id": 21,
+          "id": 29,
           "type": "timeseries",
           "title": "Who leads",
           "description": "`leader_election_master_status`: 1 while this process leads.",
@@ -977,13 +1311,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 39,
+            "y": 52,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 22,
+          "id": 30,
           "type": "timeseries",
           "title": "Passes",
           "description": "`controller_runtime_reconcile_total`: Passes by result.",
@@ -1021,13 +1355,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 39,
+            "y": 52,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 23,
+          "id": 31,
           "type": "timeseries",
           "title": "Work that waits",
           "description": "`workqueue_depth`: Keys that are ready.",
@@ -1065,13 +1399,13 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 39,
+            "y": 52,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 24,
+          "id": 32,
           "type": "timeseries",
           "title": "Calls of Cluster Autoscaler",
           "description": "`homelab_autoscaler_provider_calls_total`: Calls of the autoscaler by status code.",
@@ -1109,13 +1443,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 47,
+            "y": 60,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 25,
+          "id": 33,
           "type": "timeseries",
           "title": "Requests to the API server",
           "description": "`rest_client_requests_total`: Requests to the API server.",
@@ -1153,13 +1487,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 47,
+            "y": 60,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 26,
+          "id": 34,
           "type": "timeseries",
           "title": "Silence of the API server",
           "description": "`informer_silence_seconds`: Seconds since the server last said anything.",
@@ -1197,7 +1531,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 47,
+            "y": 60,
             "w": 8,
             "h": 8
           }
