@@ -94,8 +94,13 @@ format: $(STAMP) ## Format and fix what can be fixed
 	@$(BIN)/ruff format .
 	@$(BIN)/ruff check --fix .
 
+.PHONY: docs
+docs: $(STAMP) ## Build the documentation as a site
+	@NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
+	@echo "Open build/site/index.html, or with search: $(BIN)/mkdocs serve"
+
 .PHONY: bench
-bench: $(STAMP) ## Measure what the README states
+bench: $(STAMP) ## Measure what docs/numbers.md states
 	@for script in test/bench/*.py; do echo "== $$script"; nice $(BIN)/python $$script || exit 1; done
 
 .PHONY: faults

@@ -1,4 +1,4 @@
-"""Record the pictures of the README: run the demo in a terminal of its own and keep what that showed.
+"""Record the pictures of docs/try-it.md: run the demo in a terminal of its own and keep what that showed.
 
 Usage: record_demo.py     writes docs/demo.svg (while the machines work) and docs/demo-summary.svg (at the end)
 """

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from lab.run import Run
     from lab.stories import Story
 
+_QUICK_MACHINE = {"boot_seconds": 0.7, "stop_seconds": 0.2, "firmware_delay": 0.05}
 FACTOR = 30.0
 CRDS = Path(__file__).parents[3] / "config" / "crd" / "bases"
 
@@ -178,13 +179,19 @@ class World:
     ) -> str:
         """A machine and its slot; returns the name of both. Times of the behaviour are true seconds."""
         machine = f"{pool.namespace}-{name}"
-        timing = {"boot_seconds": 0.7, "stop_seconds": 0.2, "firmware_delay": 0.05, **behaviour}
+        timing = {**_QUICK_MACHINE, **behaviour}
         # The kubelet brings the group label, as docs advise: no Job of another pool lands on a machine that just came.
         node = NodeSpec(f"node-{machine}", labels={names.LABEL_GROUP: "pool"})
         spec = MachineSpec(machine, node, Behaviour(**timing), initially_on=on)
         self._cluster.call(lambda _: self._room.fleet.add(spec) and None)
         pool.create_slot(machine, f"node-{machine}", **(slot or {}))
         return machine
+
+    def undeclared_machine(self, name: str) -> str:
+        """A machine that is on, with a node of its name and no slot; returns the address of its BMC."""
+        spec = MachineSpec(name, NodeSpec(name), Behaviour(**_QUICK_MACHINE), initially_on=True)
+        self._cluster.call(lambda _: self._room.fleet.add(spec) and None)
+        return self._room.url
 
     def behave(self, machine: str, **values: object) -> None:
         """Change how a machine behaves."""

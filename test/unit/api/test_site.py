@@ -1,0 +1,40 @@
+"""docs/ as a site, its page of commands, and the README that leads there."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+from pages import DOCS
+
+ROOT = DOCS.parent
+pytestmark = pytest.mark.timeout(300)
+
+
+def python(*arguments):
+    done = subprocess.run([sys.executable, *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_the_site_has_no_broken_link_no_orphan_and_loads_nothing_from_another_host(tmp_path):
+    python("-m", "mkdocs", "build", "--strict", f"--site-dir={tmp_path}")
+    foreign = re.compile(r"""(?:<(?!a )\w+ [^>]*\b(?:src|href)=|url\(|@import )["']?(?:https?:)?//[\w.]+""")
+    for path in (*tmp_path.rglob("*.html"), *tmp_path.rglob("*.css"), *tmp_path.rglob("*.svg")):
+        text = path.read_text("utf-8")
+        assert foreign.findall(text) == [], path.name
+        assert not re.search(r"<p>(```|\|)", text), f"{path.name}: a block or a table was not understood"
+    steps = (tmp_path / "install.html").read_text("utf-8")
+    assert "<ol start" not in steps, "steps with blocks in them stay one list"
+    assert "<title>Commands" in (tmp_path / "cli.html").read_text("utf-8")
+
+
+def test_the_page_of_commands_is_what_they_say():
+    python("hack/generate_cli.py", "--check")
+
+
+def test_the_readme_is_short_and_what_it_names_is_there():
+    text = (ROOT / "README.md").read_text("utf-8")
+    assert len(text.splitlines()) <= 50
+    assert [path for path in re.findall(r"\]\(([^)#]+)", text) if not (ROOT / path).exists()] == []
+    targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
+    assert set(re.findall(r"(?:^|`)make ([\w-]+)", text, re.MULTILINE)) <= set(targets)
