@@ -5,9 +5,11 @@ import ssl
 
 import pytest
 from installed.world import MANAGER_USER, OWN, ROOT
+from pages import commands
 from served import PATIENCE, asked, opened, running
 
 from homelab_api.core import Secret
+from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.install.rights import PAGE_SERVICE
 from homelab_autoscaler.page.access import REMEMBERED, AddressRefusedError
 from homelab_autoscaler.page.listening import serve_page
@@ -18,6 +20,7 @@ from homelab_autoscaler.runtime.http import exact_route, plain
 from homelab_autoscaler.runtime.testing import eventually
 
 COMPONENT = ROOT / "config" / "components" / "page"
+pytestmark = pytest.mark.timeout(300)
 
 
 class Stepped(SystemClock):
@@ -43,10 +46,9 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
         serve_page(manager, ":0", routes, OWN)
 
     installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
-    role = f"--clusterrole={PAGE_SERVICE}-reader"
-    installed.kubectl("create", "clusterrolebinding", "reads", role, f"--serviceaccount={OWN}:reader")
-    reader, stranger, forged = bearer(installed, "reader"), bearer(installed, "stranger"), {"Authorization": "Bearer x"}
-
+    typed = [installed.kubectl(*line.split()[1:]) for line in commands("page.md", "kubectl")]
+    reader = {"Authorization": f"Bearer {typed[-1].stdout.strip()}"}
+    stranger, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
     ports = []
 
     def served():
@@ -58,14 +60,18 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
     (port,) = ports
     tls = ssl.create_default_context(cadata=installed.client.get(Secret, PAGE_SERVICE, OWN).entry("ca.crt").decode())
 
-    def statuses(path):
-        return [asked(port, path, who, tls=tls).status for who in (reader, stranger, forged, {})]
+    def statuses(path, at=port):
+        return [asked(at, path, who, tls=tls).status for who in (reader, stranger, forged, {})]
 
     def a_while_later():
         clock.passed += REMEMBERED
         return statuses("/")
 
     with running(manager.run):
+        with installed.manager(f"--page-address=:{(whole := free_port())}"):
+            assert statuses("/", whole) == statuses("/api/v1/pool", whole) == [200, 403, 401, 401]
+        assert typed[-1].stdout.strip() not in installed.log()
+
         assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]
         assert statuses("/api/v1/summary") == [200, 200, 401, 401], "every account may get /api/*"
         requests.clear()
@@ -77,7 +83,7 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
 
         with opened(port, "/live", reader, tls=tls) as live:
             assert live.readline() == b":\n"
-            installed.kubectl("delete", "clusterrolebinding", "reads")
+            installed.kubectl("delete", "clusterrolebinding", "page-reader")
             eventually(lambda: a_while_later()[0] == 403, PATIENCE, what="the right has ended")
             streams.publish(event("row", "news"))
             assert b"news" not in live.read()
