@@ -26,7 +26,7 @@ def test_whoever_follows_the_page_sees_their_machine_stay_on_go_off_and_come_bac
         return done.stdout
 
     build, install, declare, ask, off, on = blocks(PAGE, "sh")
-    shutil.copytree(ROOT / "config", tmp_path / "config")
+    shutil.copytree(ROOT / "config", tmp_path / "config", ignore=shutil.ignore_patterns(".*"))  # Others' overlays.
     (image,) = set(re.findall(r"registry\.example\S+", build))
     bmc = installed.undeclared_machine("rack-1")
     installed.pool().until("it serves", lambda: installed.pool().is_node_ready("rack-1"))

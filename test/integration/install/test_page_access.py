@@ -69,7 +69,7 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
 
     with running(manager.run):
         with installed.manager(f"--page-address=:{(whole := free_port())}"):
-            assert statuses("/", whole) == statuses("/api/v1/pool", whole) == [200, 403, 401, 401]
+            assert statuses("/dashboard", whole) == statuses("/api/v1/pool", whole) == [200, 403, 401, 401]
         assert typed[-1].stdout.strip() not in installed.log()
 
         assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]
