@@ -13,6 +13,12 @@ WORKERS ?= 4
 # Tests start hundreds of processes: where bytecode may not be kept, each of them would compile the operator anew.
 unexport PYTHONDONTWRITEBYTECODE
 
+# How targets get programs of others. One at a time: targets may run side by side, package managers may not.
+AS_ROOT := $(if $(filter-out 0,$(shell id -u)),sudo)
+apt = flock --close $(VENV)/apt.lock $(AS_ROOT) sh -c \
+	'apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $(1)' >/dev/null
+CONDA := flock --close $(VENV)/conda.lock micromamba create -q -y -c conda-forge -p
+
 .DEFAULT_GOAL := help
 
 $(STAMP): requirements/dev.lock pyproject.toml sandbox/pyproject.toml simulation/pyproject.toml
@@ -35,28 +41,23 @@ test: $(STAMP) ## Run every test, in parallel
 
 # Networks, and devices that others wrote, for the power drivers; `make test` has those that PyPI has.
 SERVERS := curl ipmitool iproute2 iputils-ping mosquitto mosquitto-clients nftables openipmi openssh-server openssl procps snmp
-AS_ROOT := $(if $(filter-out 0,$(shell id -u)),sudo)
-
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: test-partners
 test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debian, which it installs (needs root, micromamba)
-	@dpkg -s $(SERVERS) >/dev/null 2>&1 || { $(AS_ROOT) apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends $(SERVERS); } >/dev/null
+	@dpkg -s $(SERVERS) >/dev/null 2>&1 || $(call apt,$(SERVERS))
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
-		micromamba create -q -y -p $(TALOS) -c conda-forge --no-deps talosctl=1.12.6
+		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m partners test/integration/power
 
 .PHONY: test-page
 test-page: $(STAMP) ## Open the page in Chromium (installs Debian's if there is none; SCREENSHOTS=docs writes the pictures)
-	@command -v chromium >/dev/null || { $(AS_ROOT) apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends chromium fonts-inter; } >/dev/null
+	@command -v chromium >/dev/null || $(call apt,chromium fonts-inter)
 	@$(BIN)/python -m pytest -m browser test/page
 
 .PHONY: test-monitoring
 test-monitoring: $(STAMP) ## Have a real Prometheus judge metrics, dashboard and alerts (installs Debian's if there is none)
-	@{ command -v prometheus && command -v promtool; } >/dev/null || { $(AS_ROOT) apt-get update -qq && \
-		DEBIAN_FRONTEND=noninteractive $(AS_ROOT) apt-get install -qq -y --no-install-recommends prometheus; } >/dev/null
+	@{ command -v prometheus && command -v promtool; } >/dev/null || $(call apt,prometheus)
 	@$(BIN)/python -m pytest -m monitoring test/monitoring
 
 # The embedded API server does not reckon what a validation rule costs, and a real one refuses a whole kind for it.
@@ -65,7 +66,7 @@ REAL := $(abspath $(VENV))/control-plane
 .PHONY: real-server
 real-server: $(STAMP)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
-		micromamba create -q -y -p $(REAL) -c conda-forge --no-deps kubernetes-server=1.34.3 etcd=3.4.16
+		$(CONDA) $(REAL) --no-deps kubernetes-server=1.34.3 etcd=3.4.16
 
 .PHONY: test-kinds
 test-kinds: real-server ## Have a real kube-apiserver judge our kinds (that of KUBEBUILDER_ASSETS, else needs micromamba)
@@ -77,7 +78,7 @@ CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m chart
 .PHONY: test-chart
 test-chart: real-server ## Have Helm render the chart, and run it on the embedded and a real API server (needs micromamba)
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/chart.lock
-	@test -x $(HELM)/bin/helm || micromamba create -q -y -p $(HELM) -c conda-forge --no-deps kubernetes-helm=4.2.0
+	@test -x $(HELM)/bin/helm || $(CONDA) $(HELM) --no-deps kubernetes-helm=4.2.0
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py -k test_a_release
 
