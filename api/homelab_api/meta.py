@@ -72,7 +72,10 @@ Duration = Annotated[
 
 def format_time(value: datetime) -> str:
     """RFC 3339 in UTC; fractions only when there are some, so that whole seconds look as Kubernetes writes them."""
-    utc = value.astimezone(UTC).replace(tzinfo=None)
+    try:
+        utc = value.astimezone(UTC).replace(tzinfo=None)
+    except OverflowError:  # The API server stores an instant whose offset puts it beyond the years 1 to 9999.
+        utc = value.replace(tzinfo=None)
     return utc.isoformat(timespec="microseconds" if utc.microsecond else "seconds") + "Z"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from pathlib import Path
 from typing import Annotated, Final
 
 import typer
@@ -43,7 +44,8 @@ def dashboard(
         check_free("--address", address)
     with connected(kubeconfig, context, namespace) as (client, where, clock):
         source = desk_source(client, where, clock, settings)
-        server, place = listening("--address", address, lambda at: PageServer(at, Site(source).routes))
+        site = Site(source, _cluster_flags(kubeconfig, context))
+        server, place = listening("--address", address, lambda at: PageServer(at, site.routes))
         if source.left_out:
             typer.echo(f"warning: left out, since you cannot list them: {', '.join(source.left_out)}", err=True)
         stop_on_signals(stop)
@@ -59,6 +61,12 @@ def dashboard(
         finally:
             stop.set()
             caches.join()
+
+
+def _cluster_flags(kubeconfig: str | None, context: str | None) -> tuple[str, ...]:
+    """Without them a copied command would switch the machine of that name in the default cluster."""
+    given = {"--kubeconfig": kubeconfig and Path(kubeconfig).expanduser().absolute(), "--context": context}
+    return tuple(f"{flag}={value}" for flag, value in given.items() if value)
 
 
 app = single(dashboard)

@@ -163,7 +163,7 @@ def _build(flags: ManagerFlags, options: ManagerOptions, settings: Settings, poo
     if flags.admission.address:
         expiry.add("admission", add_webhook(manager, flags.admission, policy, user, pools, own).expiry)
     if flags.ports.page != "":
-        add_page(manager, settings, flags.ports.page, own, flags.ports.page_hosts)
+        expiry.add("the page", add_page(manager, settings, flags.ports.page, own, flags.ports.page_hosts).expiry)
     # This pod may still be labelled as the leader that it was before it crashed; it is none yet.
     known.clear()
     if provider is not None:

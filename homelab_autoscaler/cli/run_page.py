@@ -27,7 +27,7 @@ DEFAULT_ADDRESS: Final = "localhost:8082"
 DEFAULT_TOLD: Final = f"{DEFAULT_ADDRESS}, or a free port if that is taken"
 
 
-def add_page(manager: Manager, settings: Settings, address: str | None, own: str, hosts: Sequence[str]) -> None:
+def add_page(manager: Manager, settings: Settings, address: str | None, own: str, hosts: Sequence[str]) -> PageServer:
     """Let the manager serve the page. Raises as `listening`."""
     events = RecentEvents(manager.clock.now(), lambda: source.changed())  # noqa: PLW0108 - each needs the other
     source: Source = Source(
@@ -35,8 +35,9 @@ def add_page(manager: Manager, settings: Settings, address: str | None, own: str
     )
     manager.recorder.on_event(events.record)
     routes = Site(source).routes
-    _, place = listening("--page-address", address, lambda at: serve_page(manager, at, routes, own, hosts))
+    server, place = listening("--page-address", address, lambda at: serve_page(manager, at, routes, own, hosts))
     log.info("serving the page", address=place, path=DASHBOARD)
+    return server
 
 
 def listening(flag: str, address: str | None, serve: Callable[[str], PageServer]) -> tuple[PageServer, str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
@@ -42,10 +43,13 @@ _LINE: Final = 400
 class Details:
     """Adds to a snapshot what no cache holds: the Lease of a node that is not Ready, and the last words of Jobs.
 
-    What the API server refuses, or does not say in time, is unknown.
+    What the API server refuses, or does not say in time, is unknown. `flags` end every command to copy.
     """
 
-    def __init__(self, client: Client, clock: Clock, settings: Settings, readings: Readings) -> None:
+    def __init__(
+        self, client: Client, clock: Clock, settings: Settings, readings: Readings, flags: tuple[str, ...]
+    ) -> None:
+        self._flags = "".join(f" {shlex.quote(flag)}" for flag in flags)
         self._client = client
         self._clock = clock
         self._settings = settings
@@ -64,7 +68,7 @@ class Details:
         return Detail(
             machine=machine_report(machine, energy_of(machine), self._readings, self._settings),
             facts=tuple(explained(scope, self._settings, told, closed)) if scope else None,
-            commands=commands(scope, closed) if scope else (),
+            commands=tuple(line + self._flags for line in commands(scope, closed)) if scope else (),
             transitions=transitions(machine.slot),
             boots=boots(machine.slot),
             jobs=jobs if machine.knows(Job) else None,

@@ -169,8 +169,8 @@ def _waits(scope: SlotScope, settings: Settings) -> list[Line]:
     if settle is not None:
         waits.append(Line("until", "the machine may look on though it was switched off", settle))
     last = scope.slot.status.last_claim
-    rested = exhausted_until(last, settings)
-    if rested and exhausted(last, scope.now, settings) and (owner is None or owner.phase is not ClaimPhase.READY):
+    rested = exhausted_until(last, settings) if exhausted(last, scope.now, settings) else None
+    if rested and (owner is None or owner.phase is not ClaimPhase.READY):
         waits.append(Line("until", "not offered, its boots failed too often", rested))
     return waits
 

@@ -10,6 +10,8 @@ from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.facts.report import Boot, Span, Transition
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_autoscaler.phase.history import HistoryLimits
 
 DAY: Final = timedelta(hours=24)
@@ -22,7 +24,7 @@ def band(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Span, ...]:
     ring's window began. Of the time before a full ring nothing is known.
     """
     status, rows = slot.status, slot.status.recent_transitions
-    marks = [(row.at, row.to, row.reason) for row in rows]
+    marks = [(row.at, row.to, reason) for row, reason in zip(rows, _reasons(slot), strict=True)]
     if not rows and status.phase and status.last_transition_time:
         marks = [(status.last_transition_time, status.phase, "")]
     elif rows and rows[0].from_phase and len(rows) < limits.history_ring:
@@ -40,8 +42,16 @@ def band(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Span, ...]:
 
 def transitions(slot: Node) -> tuple[Transition, ...]:
     """Newest first."""
-    rows = reversed(slot.status.recent_transitions)
-    return tuple(Transition(row.at, row.from_phase, row.to, row.claim or None, row.reason or None) for row in rows)
+    rows = zip(slot.status.recent_transitions, _reasons(slot), strict=True)
+    return tuple(Transition(row.at, row.from_phase, row.to, row.claim or None, why or None) for row, why in rows)[::-1]
+
+
+def _reasons(slot: Node) -> Iterator[str]:
+    """Of each row, where it is news. A row has its claim's last reason, and no machine goes off for `MachineReady`."""
+    before = None
+    for row in slot.status.recent_transitions:
+        yield "" if (row.claim, row.reason) == before else row.reason
+        before = row.claim, row.reason
 
 
 def boots(slot: Node) -> tuple[Boot, ...]:

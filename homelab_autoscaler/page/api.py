@@ -58,8 +58,8 @@ class Api:
             if name not in self._given or source.clock.monotonic() >= self._given[name][0]:
                 begun, snapshot = time.thread_time(), cached(source.cache, source.clock.now())
                 report = PoolReporter(source.settings, self._readings).report(snapshot)
-                until = source.clock.monotonic() + _REST * (time.thread_time() - begun)
-                self._given[name] = until, encoded(document(report, snapshot.at))
+                body = encoded(document(report, snapshot.at))
+                self._given[name] = source.clock.monotonic() + _REST * (time.thread_time() - begun), body
             return Response(HTTPStatus.OK, _JSON, self._given[name][1])
 
     def _summary(self, report: PoolReport, at: datetime) -> Summary:

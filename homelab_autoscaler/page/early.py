@@ -6,13 +6,20 @@ import zlib
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+import structlog
+
 from homelab_autoscaler.runtime.http import Request, Response
 from homelab_autoscaler.runtime.http.encoding import accepts_gzip
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+_log = structlog.get_logger("homelab_autoscaler.page")
+
 HTML: Final = "text/html; charset=utf-8"
+_FAILED: Final = (
+    b'<main><section class="card lead"><h1>This could not be shown</h1><p>The log says why.</section></main>'
+)
 
 
 def early_response(request: Request, opening: bytes, rest: Callable[[], bytes]) -> Response:
@@ -22,7 +29,12 @@ def early_response(request: Request, opening: bytes, rest: Callable[[], bytes]) 
     def chunks() -> Iterator[bytes]:
         packer = zlib.compressobj(level=3, wbits=16 + zlib.MAX_WBITS) if packed else None
         yield packer.compress(opening) + packer.flush(zlib.Z_SYNC_FLUSH) if packer else opening
-        yield packer.compress(rest()) + packer.flush() if packer else rest()
+        try:
+            body = rest()
+        except Exception:  # noqa: BLE001 - the status is sent already, and an empty page would look like an empty pool
+            _log.exception("the page could not be rendered")
+            body = _FAILED
+        yield packer.compress(body) + packer.flush() if packer else body
 
     headers = {"Vary": "Accept-Encoding"} | ({"Content-Encoding": "gzip"} if packed else {})
     return Response(HTTPStatus.OK, HTML, _Chunks(chunks()), headers)

@@ -11,8 +11,8 @@ from homelab_autoscaler.runtime.http import HttpServer, first_of, parse_address
 from homelab_autoscaler.runtime.webhook import ManagedCertificates, ManagedCertificatesOptions
 
 if TYPE_CHECKING:
-    import ssl
     from collections.abc import Callable, Sequence
+    from datetime import datetime
 
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.runtime.http import Request, Response, Route, Stream
@@ -34,9 +34,9 @@ _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
 @dataclass(frozen=True, slots=True)
 class Protection:
-    """What an address beyond loopback needs: the context for the next connection, and who judges its requests."""
+    """What an address beyond loopback needs: a certificate, and who judges its requests."""
 
-    tls: Callable[[], ssl.SSLContext]
+    certificates: ManagedCertificates
     access: TokenAccess
 
 
@@ -60,8 +60,13 @@ class PageServer(HttpServer):
             raise AddressRefusedError(f'at "{address}" others could read the page unasked: write localhost:PORT')
         self._refusal: Route = protection.access.refusal if protection else foreign_host
         self._route = first_of(routes)
-        tls = protection.tls if protection else None
+        self._protection = protection
+        tls = protection.certificates.context if protection else None
         super().__init__(self.name, address, [self._answer], headers=HEADERS, tls=tls, max_connections=MAX_CONNECTIONS)
+
+    def expiry(self) -> dict[str, datetime]:
+        """The end of the certificate in use, under its role; empty on loopback."""
+        return self._protection.certificates.expiry() if self._protection else {}
 
     def _answer(self, request: Request) -> Response | None:
         response = self._refusal(request) or self._route(request)
@@ -96,7 +101,7 @@ def serve_page(
         certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
         certificates.ensure()
         manager.add(certificates, needs_leader=False)
-        protection = Protection(certificates.context, access)
+        protection = Protection(certificates, access)
     server = PageServer(address, routes, protection)
     manager.add(server, needs_leader=False)
     return server

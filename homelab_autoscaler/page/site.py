@@ -30,9 +30,15 @@ class _Parts(NamedTuple):
 
 
 class Site:
-    """The page and its JSON, as `routes` for a PageServer."""
+    """The page and its JSON, as `routes` for a PageServer.
 
-    def __init__(self, source: Source) -> None:
+    Args:
+        source: of the facts.
+        flags: by which a command that is copied from the page finds the cluster that the page shows.
+    """
+
+    def __init__(self, source: Source, flags: tuple[str, ...] = ()) -> None:
+        self._flags = flags
         self._source = source
         self._lock = threading.Lock()
         self._made: _Parts | None = None
@@ -60,7 +66,7 @@ class Site:
                 from homelab_autoscaler.page.machine_page import MachinePages
 
                 source, readings = self._source, Readings()
-                details = Details(source.client, source.clock, source.settings, readings)
+                details = Details(source.client, source.clock, source.settings, readings, self._flags)
                 self._made = _Parts(
                     Live(source, readings), MachinePages(source, details), Api(source, details, readings)
                 )

@@ -3,6 +3,7 @@
 from virtual.metered import Metered
 from virtual.rest import at_rest
 
+from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.monitoring.fleet import Fleet, FleetCollector
 from homelab_autoscaler.monitoring.pool_label import PoolLabel
@@ -70,6 +71,35 @@ def test_a_job_that_hangs_is_a_timeout(cluster, metrics):
     cluster.claim()
     cluster.until("counted", lambda: switching(metrics), step=10)
     assert switching(metrics)["pool startup timeout"] == 1
+
+
+def test_a_job_that_is_taken_away_while_it_runs_is_deleted(cluster, metrics):
+    cluster.script("on", "m", sends=0, hangs=True)
+    cluster.claim()
+    cluster.run(10)
+    (job,) = (job for job in cluster.jobs() if not job.finished)
+    cluster.client.delete(Job, job.name, job.namespace)
+    cluster.until("counted", lambda: switching(metrics))
+    assert switching(metrics) == {"pool startup deleted": 1}
+
+
+def test_a_job_that_was_never_released_is_withdrawn_and_no_failure(cluster, metrics):
+    cluster.refuse_by(lambda method, target: (500, b"{}") if method == "PATCH" and "/jobs/" in target else None)
+    claim = cluster.claim()
+    cluster.run(10)
+    cluster.unclaim(claim)
+    cluster.until("counted", lambda: switching(metrics), within=300)
+    assert switching(metrics) == {"pool startup withdrawn": 1}
+    assert "pool failed" not in metrics["boot_attempts_total"]
+
+
+def test_a_boot_that_nobody_wants_any_more_is_interrupted(cluster, metrics):
+    claim = cluster.claim()
+    cluster.until("released", lambda: cluster.fresh(claim).status.power_requested_at)
+    cluster.unclaim(claim)
+    cluster.until("off", lambda: at_rest(cluster), step=10)
+    assert metrics["boot_attempts_total"] == {"pool interrupted": 1}
+    assert metrics["boot_duration_seconds_count"] == metrics["slot_failed_boot_attempts"] == {}
 
 
 def test_a_drain_that_meets_its_limit_is_one_drain_however_many_shutdowns_fail(cluster, metrics):

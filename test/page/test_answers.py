@@ -2,7 +2,9 @@
 
 import json
 import re
+import shlex
 import threading
+from pathlib import Path
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
@@ -40,6 +42,12 @@ def allowed(homelab, user, *verbs):
     asker = homelab.plane.api(user)
     homelab.plane.eventually(lambda: asker.request("GET", homelab.path("Node")).status == 200, "the role counts")
     return homelab.plane.kubeconfig_of(user, namespace="homelab")
+
+
+def announced(homelab, children, desk):
+    """The origin of a `dashboard`."""
+    told = homelab.plane.eventually(lambda: children.check() or re.search(r"http://[^/]+(?=/)", desk.tail()), "a URL")
+    return told[0]
 
 
 def test_the_json_follows_its_schema_and_says_what_status_says(origin, homelab):
@@ -82,19 +90,17 @@ def test_the_snippets_for_home_assistant_and_homepage_find_their_numbers(origin)
 def test_at_a_desk_what_may_not_be_listed_is_unknown_and_said(homelab, tmp_path):
     with Children(tmp_path) as children:
         desk = children.start("desk", ["dashboard", f"--kubeconfig={allowed(homelab, 'guest', 'list', 'watch')}"])
-        told = homelab.plane.eventually(
-            lambda: children.check() or re.search(r"http://[^/]+(?=/)", desk.tail()), "a URL"
-        )
-        summary, pool, machine = documents(told[0])
+        told = announced(homelab, children, desk)
+        summary, pool, machine = documents(told)
         assert summary["machines"] == 7
         assert {summary[name] for name in ("on", "off", "wanted", "free", "refusing", "kwhToday")} == {None}
         assert {pool[name] for name in ("events", "reclaims", "schedules")} == {None}
         assert {machine[name] for name in ("facts", "jobs", "claims")} == {None}
         assert (machine["machine"]["power"], machine["machine"]["why"]) == (None, "who asked for it was not read")
         assert len(pool["leftOut"]) == 8
-        for text in (desk.tail(), read(told[0]), read(f"{told[0]}/dashboard/machines/homelab/rack-1")):
+        for text in (desk.tail(), read(told), read(f"{told}/dashboard/machines/homelab/rack-1")):
             assert f"since you cannot list them: {', '.join(pool['leftOut'])}" in text
-        with opened(f"{told[0]}/dashboard/stream") as stream:
+        with opened(f"{told}/dashboard/stream") as stream:
             assert stream.readline() == b"event: change\n"
             desk.process.terminate()
             assert desk.process.wait(60) == 0
@@ -122,3 +128,26 @@ def test_a_change_is_one_row_for_all_and_nothing_runs_without_a_reader(homelab):
             assert ["row/homelab/visitor"] in rows
             assert len(running()) == 1
         homelab.plane.eventually(lambda: not running(), "the thread ends")
+
+
+def test_a_command_to_copy_names_the_cluster_that_is_shown(homelab, tmp_path):
+    config = yaml.safe_load(Path(homelab.plane.kubeconfig).read_text("utf-8"))
+    config["contexts"].append(config["contexts"][0] | {"name": "it's $(mine)"})
+    (file := tmp_path / "other cluster").write_text(yaml.safe_dump(config))
+    flags = ["-n", "homelab", f"--kubeconfig={file}", "--context=it's $(mine)"]
+    with Children(tmp_path) as children:
+        desk = children.start("desk", ["dashboard", "--address=127.0.0.1:0", *flags])
+        lines = read(f"{announced(homelab, children, desk)}/api/v1/{PATHS['Machine']}")["commands"]
+    wanted = [["homelab-autoscaler", verb, "rack-1", *flags] for verb in ("unclaim", "explain")]
+    assert [shlex.split(line) for line in lines] == wanted
+
+
+@pytest.mark.parametrize("at", ["9999-12-31T23:59:59-12:00", "0001-01-01T00:00:01+12:00"])
+def test_one_slot_with_instants_at_the_end_of_the_calendar_takes_no_page_away(homelab, at):
+    last = {"phase": "failed", "attempt": 9, "streakAt": at}
+    forged = {"lastClaim": last, "lastTransitionTime": at, "recentTransitions": [{"at": at, "to": "off"}]}
+    with homelab.visitor() as slot:
+        homelab.report("Node", slot, forged)
+        with page_of(homelab.plane.kubeconfig) as origin:
+            for path in ("", f"dashboard/machines/homelab/{slot}", "api/v1/pool", f"api/v1/machines/homelab/{slot}"):
+                assert slot in str(read(f"{origin}/{path}"))

@@ -1,7 +1,7 @@
 import pytest
 from lab.objects import NOW, Builders, instant
 
-from homelab_autoscaler.facts.past import band, boots
+from homelab_autoscaler.facts.past import band, boots, transitions
 from homelab_autoscaler.page.bands import paths
 from homelab_autoscaler.settings import Settings
 
@@ -39,3 +39,11 @@ def test_a_failed_boot_is_told_and_a_cordon_is_no_boot():
     rows = [(9, "off", "booting"), (8, "booting", "off"), (7, "off", "ready"), (6, "ready", "booting")]
     found = boots(slot(*rows, recentActivations=[instant(-9 * 3600), instant(-7 * 3600)]))
     assert [(boot.seconds, boot.ready) for boot in found] == [(None, True), (3600, False)]
+
+
+def test_a_reason_is_told_where_it_is_news():
+    said = [("ready", "a"), ("draining", "a"), ("off", "a"), ("ready", "b")]
+    rows = [{"at": instant(-60), "to": to, "claim": claim, "reason": "MachineReady"} for to, claim in said]
+    known = slot(recentTransitions=rows)
+    for told in (transitions(known), band(known, NOW, Settings())):
+        assert [one.reason for one in told] == ["MachineReady", None, None, "MachineReady"]

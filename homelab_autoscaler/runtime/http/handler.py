@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import io
 import selectors
 import socket
 from http import HTTPStatus
@@ -13,6 +14,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 import structlog
 
 from homelab_autoscaler.runtime.http.encoding import encode
+from homelab_autoscaler.runtime.http.intake import HeadTooLargeError, Intake
 from homelab_autoscaler.runtime.http.messages import Request, Response, plain
 
 if TYPE_CHECKING:
@@ -40,9 +42,29 @@ class RouteHandler(BaseHTTPRequestHandler):
         self._always = {"X-Content-Type-Options": "nosniff", **always}
         super().__init__(request, peer, server)
 
+    def setup(self) -> None:
+        """Read through an Intake."""
+        super().setup()
+        self.rfile.close()
+        self._intake = Intake(self.connection, self.timeout)
+        self.rfile = io.BufferedReader(self._intake)
+
+    def handle_one_request(self) -> None:
+        """One that is too large is a 431; one that is too slow loses its connection."""
+        self._intake.next_request()
+        try:
+            super().handle_one_request()
+        except HeadTooLargeError:
+            self.command, self.request_version = "", self.protocol_version  # Its first line may not have ended.
+            self.send_error(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
+
     def do_GET(self) -> None:
         """Ask the route; a route that raises is a 500."""
-        parts = urlsplit(self.path)
+        try:
+            parts = urlsplit(self.path)
+        except ValueError:
+            self.send_error(HTTPStatus.BAD_REQUEST)
+            return
         headers = {name.lower(): ",".join(self.headers.get_all(name, ())) for name in self.headers}
         if headers.get("content-length", "0") != "0" or "transfer-encoding" in headers:
             # No body is read, and it must not be taken for the next request.

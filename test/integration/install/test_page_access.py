@@ -11,6 +11,7 @@ from served import PATIENCE, asked, opened, running
 from homelab_api.core import Secret
 from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.install.rights import PAGE_SERVICE
+from homelab_autoscaler.notices.expiry import WARNING
 from homelab_autoscaler.page.access import REMEMBERED, AddressRefusedError
 from homelab_autoscaler.page.listening import serve_page
 from homelab_autoscaler.page.streams import Streams, event
@@ -49,15 +50,16 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
     typed = [installed.kubectl(*line.split()[1:]) for line in commands("page.md", "kubectl")]
     reader = {"Authorization": f"Bearer {typed[-1].stdout.strip()}"}
     stranger, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
-    ports = []
+    servers = []
 
     def served():
         with contextlib.suppress(AddressRefusedError, ForbiddenError):  # A real server takes a moment over new roles.
-            ports.append(serve_page(manager, ":0", routes, OWN).port)
-        return bool(ports)
+            servers.append(serve_page(manager, ":0", routes, OWN))
+        return bool(servers)
 
     eventually(served, PATIENCE, what="the address is taken")
-    (port,) = ports
+    port = servers[0].port
+    assert servers[0].expiry()["server"] > clock.now() + WARNING
     tls = ssl.create_default_context(cadata=installed.client.get(Secret, PAGE_SERVICE, OWN).entry("ca.crt").decode())
 
     def statuses(path, at=port):

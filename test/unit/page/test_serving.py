@@ -8,9 +8,11 @@ import pytest
 from served import PATIENCE, asked, opened, running
 
 from homelab_autoscaler.page.access import AddressRefusedError
+from homelab_autoscaler.page.early import early_response
 from homelab_autoscaler.page.listening import HEADERS, MAX_CONNECTIONS, PageServer
 from homelab_autoscaler.page.streams import QUEUE_EVENTS, RELOAD, Streams, event
 from homelab_autoscaler.runtime.http import Response, exact_route, plain, prefix_route
+from homelab_autoscaler.runtime.http.intake import LARGEST_HEAD
 from homelab_autoscaler.runtime.testing import eventually
 
 BODY = b"machine " * 500
@@ -24,6 +26,7 @@ def site():
         exact_route("/", lambda _: Response(200, "text/html", BODY)),
         exact_route("/live", lambda _: streams.open()),
         exact_route("/broken", lambda _: 1 / 0),
+        exact_route("/half", lambda request: early_response(request, b"<body>", lambda: 1 / 0)),
         prefix_route("/machines/", lambda _, rest: plain(200, rest)),
     ]
     server = PageServer("localhost:0", routes)
@@ -109,3 +112,34 @@ def test_connections_are_capped(site, monkeypatch):
             stack.enter_context(opened(site.port, "/"))
         with pytest.raises(ConnectionError):
             asked(site.port, "/")
+
+
+@pytest.mark.parametrize(
+    ("sent", "status"),
+    [
+        pytest.param(b"GET /".ljust(LARGEST_HEAD, b"x"), b"431", id="long path"),
+        pytest.param((b"GET / HTTP/1.1\r\n" + b"a: %b\r\n" % BODY * 9)[:LARGEST_HEAD], b"431", id="long headers"),
+        pytest.param(b"GET http://[ HTTP/1.1\r\n\r\n", b"400", id="no URL"),
+    ],
+)
+def test_what_is_no_fair_request_is_refused(site, sent, status):
+    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, raw.makefile("rb") as wire:
+        raw.sendall(sent)
+        assert wire.read().split()[1] == status
+
+
+def test_each_request_of_a_connection_has_the_whole_allowance(site):
+    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, raw.makefile("rb") as wire:
+        raw.sendall(b"HEAD / HTTP/1.1\r\nHost: localhost\r\nCookie: %b\r\n\r\n" % BODY * 12)
+        raw.shutdown(socket.SHUT_WR)
+        assert wire.read().count(b"200 OK") == 12
+
+
+def test_who_sends_a_byte_now_and_then_loses_the_connection(site, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", 0.5)
+    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, pytest.raises(ConnectionError):
+        eventually(lambda: raw.sendall(b"x"), 30, what="the cut")
+
+
+def test_a_page_that_fails_after_its_opening_says_so(site):
+    assert b"could not be shown" in gzip.decompress(asked(site.port, "/half", {"Accept-Encoding": "gzip"}).body)
