@@ -141,7 +141,7 @@ def counters(slot: Node, group: Group | None, since: datetime, now: datetime) ->
 
 
 def _certain(slot: Node, record: EnergyRecord, now: datetime) -> Stretch:
-    return Stretch.of(slot, record.open, second(now) - _LAG).certain(record.open.source)
+    return Stretch.of(slot, record.open, second(now) - _LAG).certain(record.open)
 
 
 def _watts_now(slot: Node, record: EnergyRecord) -> int | None:

@@ -74,7 +74,7 @@ def advance(slot: Node, sight: Sight) -> EnergyRecord | None:
         began = _released_between(sight, start, now, otherwise=start if sight.running else now)
         closed.append((_opened(slot, sight, Draw.OFF, start), began))
         opened, start = _opened(slot, sight, Draw.ON, began), began
-    measured = metered(opened, sight.last_joules) if sight.state is Draw.OFF else None
+    measured = metered(opened, sight.last_joules, now) if sight.state is Draw.OFF else None
     if opened.state is not sight.state:
         end = _released_between(sight, start, now, otherwise=now) if sight.state is Draw.ON else now
         closed.append((opened, end))
@@ -85,7 +85,7 @@ def advance(slot: Node, sight: Sight) -> EnergyRecord | None:
         last = Session(start=_instant(start), until=_instant(now), watts=session.watts, measured_joules=measured)
 
     # Readers have shown the open stretch already, and what counts up must not fall behind that.
-    shown = Stretch.of(slot, record.open, now).certain(record.open.source)
+    shown = Stretch.of(slot, record.open, now).certain(record.open)
     joules = max(shown.tally().joules, sum(part.tally().joules for part in stretches))
     led = second(sight.led_since)
     more = Tally(*map(max, shown.tally(led), summed(part.tally(led) for part in stretches)))

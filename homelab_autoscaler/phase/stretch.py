@@ -24,6 +24,9 @@ JOULES_PER_KWH: Final = 3_600_000
 LARGEST: Final = 2**53
 """No number grows beyond it, whatever was found in the record: the API server would refuse the whole report."""
 _NO_TARIFF: Final = Tariff()
+_MOST_OF_IT: Final = 0.9
+_MOST_WATTS: Final = 25_000
+"""More than three phases of 32 A give. A short session is allowed an hour of it: some meters report seldom."""
 
 
 def second(instant: datetime) -> int:
@@ -111,11 +114,16 @@ class Stretch:
         unrated = on if self.watts is None else 0
         return Tally(on, known * (self.watts or 0), 0, known * (self.saved_watts or 0), unknown, unrated)
 
-    def certain(self, source: EnergySource | None) -> Stretch:
-        """The open stretch as far as a counter may show it: without what a Job or a meter has yet to tell."""
-        if source is None:
+    def certain(self, opened: OpenStretch) -> Stretch:
+        """The open stretch as far as a counter may show it.
+
+        That is without what a Job or a meter has yet to tell, and without watts that stand in the spec alone: these
+        may yet be lowered.
+        """
+        if opened.source is None:
             return replace(self, end=self.start)
-        return replace(self, watts=None) if source is EnergySource.MEASURED else self
+        watts = None if opened.source is EnergySource.MEASURED else opened.watts
+        return replace(self, watts=watts, saved_watts=opened.saved_watts)
 
     def _blind(self, start: int, end: int) -> int:
         seconds = 0
@@ -152,11 +160,17 @@ def counted(record: EnergyRecord, more: Tally, tariff: Tariff, since: datetime) 
     return Counted(*(getattr(kept, name) + value for name, value in gain._asdict().items()))
 
 
-def metered(opened: OpenStretch, total: int | None) -> int | None:
-    """Joules of a session at whose end the meter shows this total; one that went back has begun anew, at 0."""
-    if opened.meter_joules is None or total is None:
+def metered(opened: OpenStretch, total: int | None, end: int) -> int | None:
+    """Joules of a session at whose end the meter shows this total; None if the two readings do not tell.
+
+    A total that went back has begun anew, at 0, unless most of it is left: then the meter lost only what it had not
+    stored, and the rest is that of its whole life. A wrong number would stay in the slot's total for good.
+    """
+    first = opened.meter_joules
+    if first is None or total is None or first * _MOST_OF_IT <= total < first:
         return None
-    return total - opened.meter_joules if total >= opened.meter_joules else total
+    joules = total - first if total >= first else total
+    return joules if joules <= _MOST_WATTS * max(end - second(opened.start), 3600) else None
 
 
 def used_by(
@@ -179,7 +193,7 @@ def used_by(
         return None
     record, start = slot.status.energy.head(), second(max(began, status.power_requested_at or began))
     opened, last = Stretch.of(slot, record.open, second(now), away), record.last_session
-    parts = [replace(opened, measured=metered(record.open, meter))] if opened.state is Draw.ON else []
+    parts = [replace(opened, measured=metered(record.open, meter, opened.end))] if opened.state is Draw.ON else []
     if last is not None:
         ends = second(last.start), second(last.until)
         parts.append(Stretch(*ends, Draw.ON, last.watts, measured=last.measured_joules, blind=opened.blind))

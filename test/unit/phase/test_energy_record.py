@@ -74,6 +74,30 @@ def test_a_boot_counts_from_the_release_of_its_job_if_there_is_one(released, hou
     assert (used.on_hours, used.saved_kwh) == (hours, 4 - hours)
 
 
+@pytest.mark.parametrize(
+    ("first", "last", "kwh", "source"),
+    [
+        (20, 22, 2, "measured"),
+        (20, 2, 2, "measured"),
+        (20, 19.99, 1, "declared"),
+        (0, 900, 1, "declared"),
+        (2000, 900, 1, "declared"),
+    ],
+    ids=["went on", "began anew", "lost what was not stored", "showed 0 by mistake", "another plug"],
+)
+def test_the_whole_life_of_a_meter_is_not_booked_on_one_session(first, last, kwh, source):
+    on = turned(new(idle=1000), Draw.ON, NOON, first_joules=round(first * 3.6e6))
+    used = of_slot(turned(on, Draw.OFF, NOON + HOUR, last_joules=round(last * 3.6e6)), None, NOON + HOUR)
+    assert (used.kwh_total, used.periods[Period.TODAY].source) == (kwh, source)
+
+
+def test_the_total_does_not_fall_when_the_first_watts_are_corrected():
+    on, later = turned(new(), Draw.ON, NOON), NOON + 10 * HOUR
+    mistyped, corrected = (on.model_copy(update={"spec": new(idle=idle).spec}) for idle in (1000, 100))
+    seen = [of_slot(slot, None, later) for slot in (mistyped, corrected, turned(corrected, Draw.OFF, later))]
+    assert [(used.periods[Period.TODAY].kwh, used.kwh_total) for used in seen] == [(10, 0), (1, 0), (1, 1)]
+
+
 def test_what_is_not_known_is_not_zero_and_currencies_are_not_added():
     def after_an_hour(slot, currency):
         return of_slot(turned(slot, Draw.ON, NOON), pool(pricePerKWh="2", currency=currency), NOON + HOUR)
