@@ -22,6 +22,8 @@ LABEL_JOB_TYPE: Final = "type"
 """On Jobs: `startup`, `shutdown`, `reclaim` or `probe`."""
 LABEL_LEADER: Final = f"{GROUP}/leader"
 """On the manager's pod that leads; the provider's Service selects it."""
+LABEL_MANAGER: Final = f"{_OPERATION}/manager"
+"""On the manager's pods where the chart gives them another `app.kubernetes.io/name`."""
 
 LABEL_LAN: Final = f"{GROUP}/wake"
 """On nodes of no pool, by a person: the machines' network that their wake packets reach; `true` for the only one."""

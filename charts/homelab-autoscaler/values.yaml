@@ -3,7 +3,7 @@
 image:
   # Name of the image, with its registry.
   repository: homelab-autoscaler
-  # Empty: the chart's appVersion.
+  # Empty: the chart's appVersion. A number needs quotes, or --set-string.
   tag: ''
   # Pins the image: `sha256:…`.
   digest: ''
@@ -123,7 +123,7 @@ serviceAccount:
   annotations: {}
 
 rbac:
-  # Create all roles and bindings.
+  # Create all roles and bindings, those of the check before an uninstall too.
   create: true
 
 networkPolicy:
@@ -246,7 +246,7 @@ clusterAutoscaler:
   image:
     # Name of the image, with its registry.
     repository: registry.k8s.io/autoscaling/cluster-autoscaler
-    # Empty: `v1.<kubernetesMinor>.0`.
+    # Empty: `v1.<kubernetesMinor>.0`. A number needs quotes, or --set-string.
     tag: ''
     # Pins the image: `sha256:…`.
     digest: ''

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, Inline, More, Within
-from homelab_api.names import DEFAULT_NAMESPACE
+from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.install.autoscaler import AUTOSCALER, SINCE_MINOR
 from homelab_autoscaler.install.roles import AGENT, MANAGER, POOLS_NAMESPACE
 
@@ -24,7 +24,12 @@ def _quoted(helper: str) -> Inline:
 _POD = "spec template spec"
 _CONTAINER = f"{_POD} containers 0"
 _KEEP = "metadata annotations helm.sh/resource-policy"
-_WAKE_IMAGE = f"{MANAGER}-wake-image"
+_NAME_LABEL = '"app.kubernetes.io/name":"%s"'
+
+
+def _labels_with(value: str) -> dict[str, More]:
+    """In the place of the common labels, since a key that is in both must not be written twice."""
+    return {"metadata labels common": More(f"merge (dict) ({value} | default dict) ({_named('labels')} | fromYaml)")}
 
 
 def _workload(prefix: str, image: str = "image") -> dict[str, Any]:
@@ -45,6 +50,12 @@ def _workload(prefix: str, image: str = "image") -> dict[str, Any]:
 PLACES: dict[tuple[str, str], dict[str, Any]] = {
     ("Deployment", MANAGER): {
         **_workload(""),
+        f"spec template metadata labels {LABEL_MANAGER}": Within("if .Values.nameOverride", "true"),
+        # The default keeps replicas apart by their name.
+        f"{_POD} affinity": Block(
+            f".Values.affinity | default dict | toJson | replace `{_NAME_LABEL % MANAGER}` "
+            f"(printf `{_NAME_LABEL}` ({_named('name')})) | fromJson"
+        ),
         "spec replicas": Inline(_named("replicas")),
         f"{_POD} serviceAccountName": _quoted("serviceAccountName"),
         f"{_POD} securityContext": Block(".Values.podSecurityContext"),
@@ -67,18 +78,16 @@ PLACES: dict[tuple[str, str], dict[str, Any]] = {
     ("ServiceAccount", f"{MANAGER}-job"): {"imagePullSecrets": Block(".Values.imagePullSecrets")},
     ("CustomResourceDefinition", "*"): {_KEEP: Within("if .Values.crds.keep", "keep")},
     ("Namespace", POOLS_NAMESPACE): {_KEEP: "keep"},
-    # Never deleted: docs/power/pod-networks.md.
-    ("ValidatingAdmissionPolicy", _WAKE_IMAGE): {_KEEP: "keep"},
-    ("ValidatingAdmissionPolicyBinding", _WAKE_IMAGE): {_KEEP: "keep", "spec paramRef name": _quoted("fullname")},
+    ("ValidatingAdmissionPolicyBinding", f"{MANAGER}-wake-image"): {"spec paramRef name": _quoted("fullname")},
     # The manager and the doctor look for it by this name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},
     ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobsReach")},
     ("NetworkPolicy", f"{MANAGER}-metrics"): {"spec ingress 0 from": Block(".Values.networkPolicy.metricsFrom")},
     ("ServiceMonitor", MANAGER): {
-        "metadata labels +": More(".Values.serviceMonitor.additionalLabels"),
+        **_labels_with(".Values.serviceMonitor.additionalLabels"),
         "spec endpoints 0 interval": Inline(".Values.serviceMonitor.interval | quote"),
     },
-    ("PrometheusRule", MANAGER): {"metadata labels +": More(".Values.prometheusRule.additionalLabels")},
+    ("PrometheusRule", MANAGER): _labels_with(".Values.prometheusRule.additionalLabels"),
     ("ConfigMap", f"{MANAGER}-dashboard"): {
         "metadata namespace": Inline("default .Release.Namespace .Values.dashboard.namespace | quote"),
         "metadata annotations": Block(".Values.dashboard.annotations"),
@@ -119,6 +128,9 @@ def place_values(manifests: list[Manifest]) -> dict[str, Any]:
         _rename(manifest)
         manifest.body["metadata"].setdefault("labels", {})["common"] = More(f"{_named('labels')} | fromYaml")
         original, manifest.body = manifest.body, _worded(manifest.body, words)
+        if manifest.part == "wake-on-lan":
+            # The pools' namespace outlives the release, privileged: so do the policies that guard it.
+            _put(manifest.body, _KEEP, "keep")
         if manifest.kind in _OWN_SWITCH:
             manifest.within = [f"if {_OWN_SWITCH[manifest.kind]}"]
         for key in ((manifest.kind, "*"), (manifest.kind, manifest.name)):

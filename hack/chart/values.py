@@ -39,7 +39,7 @@ def _image(prefix: str, repository: str, tag: str) -> list[Value]:
     policies = {"enum": ["", "Always", "IfNotPresent", "Never"]}
     return [
         Value(f"{prefix}.repository", repository, "Name of the image, with its registry.", {"minLength": 1}),
-        Value(f"{prefix}.tag", "", f"Empty: {tag}."),
+        Value(f"{prefix}.tag", "", f"Empty: {tag}. A number needs quotes, or --set-string."),
         Value(f"{prefix}.digest", "", "Pins the image: `sha256:…`.", {"pattern": "^(sha256:[0-9a-f]{64})?$"}),
         Value(f"{prefix}.pullPolicy", "", "Empty: Kubernetes decides.", policies),
     ]
@@ -81,7 +81,7 @@ VALUES = (
     Value("serviceAccount.create", True, "Create the manager's account."),
     Value("serviceAccount.name", "", "Empty: the name of the Deployment.", _NAME_OR_NONE),
     Value("serviceAccount.annotations", {}, "Its annotations.", _ANNOTATIONS),
-    Value("rbac.create", True, "Create all roles and bindings."),
+    Value("rbac.create", True, "Create all roles and bindings, those of the check before an uninstall too."),
     Value("networkPolicy.enabled", True, "Limit who reaches the manager, and what Jobs reach."),
     Value("networkPolicy.jobsReach", [], "What Jobs reach besides DNS: put your management network here.", _PEERS),
     Value("networkPolicy.metricsFrom", [], "Where Prometheus runs; with serviceMonitor.enabled.", _PEERS),

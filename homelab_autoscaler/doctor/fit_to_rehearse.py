@@ -56,7 +56,7 @@ def _of_node(client: Client, node: CoreNode) -> Iterator[str]:
     if any(label in node.metadata.labels for label in names.CONTROL_PLANE_LABELS):
         yield f"node {node.name} has a control-plane role"
     for pod in filter(keeps_node_busy, client.list(Pod, field_selector=f"spec.nodeName={node.name}").items):
-        if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER:
+        if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in pod.metadata.labels:
             yield f"node {node.name} runs the manager, which is to switch it on again"
         try:
             client.evict(pod, dry_run=True)

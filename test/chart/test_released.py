@@ -122,6 +122,8 @@ def test_a_release_switches_a_machine_goes_back_and_leaves_only_when_nothing_nee
         power, before, older = pool.slot("rack-1").spec.power, identities(world), older_chart(tmp_path)
         with pytest.raises(helm.HelmError, match=r"add --set crds\.enabled=false"):
             releases.upgrade(older, MANAGER, values, **WAIT)
+        with pytest.raises(helm.HelmError, match=f"nobody would switch the machine of slot {POOLS_NAMESPACE}/rack-"):
+            releases.upgrade(CHART, MANAGER, values | {"pools": {"namespace": "cellar"}}, **WAIT)
         releases.upgrade(older, MANAGER, without_crds, **WAIT)
         assert container(world).image.endswith(":0.0.1")
         world.kubectl("annotate", "-n", POOLS_NAMESPACE, "slot", "rack-1", "written=anew")

@@ -10,6 +10,7 @@ from installed.charted import CHART
 from installed.world import OWN, ROOT, kubectl
 from pages import DOCS
 
+from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler.cli.version import package_version
 from homelab_autoscaler.install.autoscaler import AUTOSCALER
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
@@ -134,6 +135,9 @@ def test_other_names_and_namespaces_are_followed_everywhere(texts):
     assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot"}
     pod = made["Deployment", "ops", "switch"]["spec"]["template"]
     assert pod["spec"]["serviceAccountName"] == "robot"
+    assert LABEL_MANAGER in pod["metadata"]["labels"]
+    (apart,) = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    assert apart["podAffinityTerm"]["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
     for (kind, namespace, _), body in made.items():
         assert body["metadata"]["labels"]["team"] == "a"
         if kind.endswith("RoleBinding"):
@@ -148,6 +152,17 @@ def test_other_names_and_namespaces_are_followed_everywhere(texts):
     # No policy guards a further namespace, so it is not opened for wake packets.
     assert made["Namespace", None, "attic"]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
     assert ("ServiceAccount", "attic", f"{MANAGER}-job") in made
+
+
+def test_a_privileged_namespace_does_not_outlive_the_policies_that_guard_it(texts):
+    guards = [body for key, body in objects(*texts("wakeOnLan.enabled=true")).items() if "AdmissionPolicy" in key[0]]
+    assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in guards} == {"keep"}
+
+
+def test_a_label_that_is_given_twice_is_written_once(texts):
+    own = [f"{kind}.additionalLabels.release=own" for kind in ("serviceMonitor", "prometheusRule")]
+    documents = "".join(texts(*EVERYTHING, *own, "commonLabels.release=common", "affinity=null")).split("\n---")
+    assert ["release: common" in text for text in documents if "release: own" in text] == [False, False]
 
 
 @pytest.mark.parametrize(
@@ -176,6 +191,11 @@ def test_the_autoscalers_image_and_rights_are_those_of_its_release(texts, minor,
         ("clusterAutoscaler.enabled=true,clusterAutoscaler.kubernetesMinor=", "give that of your cluster"),
         ("clusterAutoscaler.kubernetesMinor=28", "kubernetesMinor"),
         (f"pools.namespace={OWN}", "choose another"),
+        ("pools.namespace=kube-system", "choose another"),
+        ("agent.enabled=true,pools.namespace=homelab-autoscaler-agent", "the agent's alone"),
+        ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "choose another"),
+        (f"clusterAutoscaler.enabled=true,fullnameOverride={AUTOSCALER}", "choose another"),
+        ("image.tag=1234567", "want string"),
         ("allNamespaces.prepare={attic}", "set allNamespaces.enabled"),
     ],
 )

@@ -130,6 +130,7 @@ OBJECTIONS = {
     "lab/web could not leave": _budget,
     "one at a time": _another,
     "control-plane role": lambda c: mark(c, CoreNode, "node-m", None, labels={names.CONTROL_PLANE_LABELS[0]: ""}),
+    "is to switch it on again": lambda c: c.pod("renamed", labels={names.LABEL_MANAGER: "true"}),
     "runs the manager": lambda c: c.pod("manager", labels={"app.kubernetes.io/name": "homelab-autoscaler"}),
     "is frozen": lambda c: mark(c, Group, "pool", annotations={names.ANNOTATION_FREEZE: "for ever"}),
     "has it": lambda c: c.unclaim(c.claims()[0]),

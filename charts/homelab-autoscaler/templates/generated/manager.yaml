@@ -45,8 +45,11 @@ spec:
         {{- with merge (dict) (.Values.podLabels | default dict) (.Values.commonLabels | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+        {{- if .Values.nameOverride }}
+        homelab-autoscaler.dev/manager: 'true'
+        {{- end }}
     spec:
-      {{- with .Values.affinity }}
+      {{- with .Values.affinity | default dict | toJson | replace `"app.kubernetes.io/name":"homelab-autoscaler"` (printf `"app.kubernetes.io/name":"%s"` (include "homelab-autoscaler.name" .)) | fromJson }}
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}

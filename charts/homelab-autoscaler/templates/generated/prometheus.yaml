@@ -29,10 +29,7 @@ kind: PrometheusRule
 metadata:
   labels:
     app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
-    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- with .Values.prometheusRule.additionalLabels }}
+    {{- with merge (dict) (.Values.prometheusRule.additionalLabels | default dict) (include "homelab-autoscaler.labels" . | fromYaml) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: {{ include "homelab-autoscaler.fullname" . | quote }}
@@ -207,10 +204,7 @@ kind: ServiceMonitor
 metadata:
   labels:
     app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
-    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    {{- with .Values.serviceMonitor.additionalLabels }}
+    {{- with merge (dict) (.Values.serviceMonitor.additionalLabels | default dict) (include "homelab-autoscaler.labels" . | fromYaml) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: {{ include "homelab-autoscaler.fullname" . | quote }}

@@ -10,6 +10,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-pool-connections
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -41,6 +43,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-pool-pods
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConditions:
@@ -163,6 +167,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-wake-jobs
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConditions:
@@ -195,6 +201,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-wake-pods
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   failurePolicy: Fail
   matchConditions:
@@ -254,6 +262,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-pool-connections
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   matchResources:
     namespaceSelector:
@@ -277,6 +287,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-pool-pods
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   matchResources:
     namespaceSelector:
@@ -332,6 +344,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-wake-jobs
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   matchResources:
     namespaceSelector:
@@ -355,6 +369,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
   name: homelab-autoscaler-wake-pods
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   matchResources:
     namespaceSelector:
