@@ -26,7 +26,8 @@ def _missing(name: str) -> Iterator[None]:
 
 
 # structlog loads rich, and with it pygments, wherever they are installed: 4 MiB for tracebacks that are plain here.
-with _missing("rich"):
+# The same goes for greenlet, 1 MiB, in a program of threads.
+with _missing("rich"), _missing("greenlet"):
     import structlog
 
 

@@ -1,6 +1,7 @@
 """Correlation of events: repeat counts, combining of similar ones, and a limit on chatter.
 
-Pure but for the clock; used by one thread.
+Pure but for the clock; used by one thread. The tables keep hashes of names and messages, not the texts, which would
+be megabytes in a large pool; two equal hashes of 64 bits would count one event for another.
 """
 
 from __future__ import annotations
@@ -114,7 +115,7 @@ class Verdict:
 
 @dataclass(slots=True)
 class _Similar:
-    messages: set[str]
+    messages: tuple[int, ...]
     last: float
 
 
@@ -140,10 +141,11 @@ class Correlator:
         """What to write, None when the object has used up its events."""
         reference = observation.reference
         who = (reference.api_version, reference.kind, reference.namespace, reference.name, reference.uid)
-        what = (who, observation.type, observation.reason)
+        what = hash((who, observation.type, observation.reason))
         message, key = self._combine(what, observation.message)
         bucket = self._buckets.get_or_make(
-            (who, observation.type), lambda: TokenBucket(1 / self._options.refill, self._options.burst, self._clock)
+            hash((who, observation.type)),
+            lambda: TokenBucket(1 / self._options.refill, self._options.burst, self._clock),
         )
         if not bucket.try_take():
             return None
@@ -165,17 +167,16 @@ class Correlator:
         self._seen.put(verdict.key, _Seen(1, observation.at, None))
         return replace(verdict, count=1, first=observation.at, stored_name=None)
 
-    def _combine(self, what: object, message: str) -> tuple[str, object]:
+    def _combine(self, what: int, message: str) -> tuple[str, int]:
         now = self._clock.monotonic()
         similar = self._similar.get(what)
         if similar is None or now - similar.last > self._options.similar_window:
-            similar = _Similar(set(), now)
+            similar = _Similar((), now)
             self._similar.put(what, similar)
         similar.last = now
-        similar.messages.add(message)
-        if len(similar.messages) < self._options.similar_limit:
-            return message, (what, message)
-        # One event stands for all of them; it shows the newest message. Memory stays bounded by the limit.
-        similar.messages.pop()
-        similar.messages.add(message)
-        return COMBINED_PREFIX + message, (what, None)
+        key, limit = hash((what, message)), self._options.similar_limit
+        if key not in similar.messages:
+            similar.messages = (*similar.messages, key)[-limit:]
+        if len(similar.messages) < limit:
+            return message, key
+        return COMBINED_PREFIX + message, what  # one event stands for all of them, and shows the newest message

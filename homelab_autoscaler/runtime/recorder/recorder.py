@@ -122,7 +122,7 @@ class EventRecorder:
         with self._condition:
             if self._closed:
                 return
-            if dedupe is not None and self._repeats((obj.uid or obj.name, type_, reason, tuple(dedupe)), window):
+            if dedupe is not None and self._repeats(hash((obj.uid or obj.name, type_, reason, *dedupe)), window):
                 return
             full = len(self._queue) >= self._queue_size
             if not full:
@@ -136,7 +136,7 @@ class EventRecorder:
             except Exception:  # noqa: BLE001 - a bug in a listener must not fail the pass that tells
                 _log.exception("a listener to events failed", reason=reason)
 
-    def _repeats(self, key: object, window: float) -> bool:
+    def _repeats(self, key: int, window: float) -> bool:
         now = self._clock.monotonic()
         last = self._recent.get(key)
         if last is not None and now - last < window:
