@@ -94,9 +94,9 @@ class Stretch:
         """The open stretch up to `end`. Watts that were first declared during it count for all of it."""
         watts = declared(slot, opened.state) if opened.watts is None else (opened.watts, opened.saved_watts)
         blind = [(second(gap.start), second(gap.until)) for gap in away]
-        doubt = in_doubt(slot) if opened.state is Draw.OFF else None
-        if doubt is not None:
-            blind.append((second(doubt), end))
+        if opened.state is Draw.OFF:
+            doubts = in_doubt(slot), _since(slot, SlotCondition.POWER_MISMATCH)
+            blind += [(second(doubt), end) for doubt in doubts if doubt is not None]
         return cls(min(second(opened.start), end), end, opened.state, *watts, blind=tuple(sorted(blind)))
 
     def tally(self, start: int | None = None, end: int | None = None) -> Tally:
@@ -135,7 +135,11 @@ class Stretch:
 
 def in_doubt(slot: Node) -> datetime | None:
     """Since when it is not known whether the machine is on; None if that is known."""
-    found = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER_UNKNOWN), None)
+    return _since(slot, SlotCondition.POWER_UNKNOWN)
+
+
+def _since(slot: Node, kind: SlotCondition) -> datetime | None:
+    found = next((entry for entry in slot.status.conditions if entry.type == kind), None)
     return found.last_transition_time if found and found.status == "True" else None
 
 

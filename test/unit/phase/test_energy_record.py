@@ -127,3 +127,11 @@ def test_a_full_record_is_kept_whole_in_little_more_than_a_kib():
     assert kept.to_json() == body
     size = sys.getsizeof(kept.energy) + sys.getsizeof(kept.energy.packed)
     assert size < 1200
+
+
+@pytest.mark.parametrize("doubt", ["PowerUnknown", "PowerMismatch"])
+def test_a_machine_that_may_be_on_saves_nothing(doubt):
+    body = turned(new(idle=1000), Draw.OFF, NOON).to_json()
+    said = {"type": doubt, "status": "True", "reason": "Said", "lastTransitionTime": (NOON + HOUR).isoformat()}
+    body["status"]["conditions"] = [said]
+    assert of_slot(Node.from_json(body), None, NOON + 4 * HOUR).periods[Period.TODAY].saved_kwh == 1
