@@ -139,7 +139,8 @@ def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
             scene.patch_node({"spec": {"unschedulable": True}})
         before = len(proxy.asked)
         opening.let_go()
-        scene.pool.until("the gate has looked", lambda: any(steps.reads("nodes")(a) for a in proxy.asked[before - 1 :]))
+        # It reads the claim when it has the node.
+        scene.pool.until("the gate has looked", lambda: any(map(steps.reads("nodeclaims"), proxy.asked[before:])))
     if unseen == "nodeclaims":
         scene.until_at_rest()
         assert scene.commands == ["on", "off"]

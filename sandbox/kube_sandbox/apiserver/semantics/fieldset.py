@@ -110,13 +110,15 @@ def compare(old: Any, new: Any, shape: Shape | None) -> tuple[Fields, Fields]:
 
 
 def _compare_into(old: Any, new: Any, shape: Shape | None, key: str, changed: Fields, removed: Fields) -> None:
+    if same(old, new):
+        return
     if (_granular(old, shape) and _granular(new, shape)) or (_associative(old, shape) and _associative(new, shape)):
         more, less = compare(old, new, shape)
         if more:
             changed[key] = more
         if less:
             removed[key] = less
-    elif not same(old, new):
+    else:
         changed[key] = fields_of(new, shape, containers=True)
 
 

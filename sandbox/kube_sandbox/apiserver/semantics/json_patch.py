@@ -130,18 +130,12 @@ def _take(root: Any, path: list[str]) -> Any:
 
 def same(one: Any, other: Any) -> bool:
     """Equality of JSON values; unlike Python's, true is not 1."""
-    if isinstance(one, bool) or isinstance(other, bool):
-        return one is other
+    if one != other:
+        return False
+    if one is other or repr(one) == repr(other):  # nearly always, and far cheaper than a walk
+        return True
     if isinstance(one, dict):
-        return (
-            isinstance(other, dict)
-            and one.keys() == other.keys()
-            and all(same(value, other[key]) for key, value in one.items())
-        )
+        return all(same(value, other[key]) for key, value in one.items())
     if isinstance(one, list):
-        return (
-            isinstance(other, list)
-            and len(one) == len(other)
-            and all(same(left, right) for left, right in zip(one, other, strict=True))
-        )
-    return bool(one == other)
+        return all(map(same, one, other))
+    return isinstance(one, bool) is isinstance(other, bool)
