@@ -1,6 +1,8 @@
 """Settings for all suites. What tests have of a control plane are the fixtures of kube_sandbox.pytest_plugin."""
 
 import os
+import zlib
+from collections import defaultdict
 from itertools import islice
 
 import pytest
@@ -24,7 +26,29 @@ def _rare_collections():
 
 
 @pytest.hookimpl(trylast=True)
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    if part := os.environ.get("MATRIX_PART"):
+        others = outside(items, *map(int, part.split("/")))
+        config.hook.pytest_deselected(items=list(others))
+        items[:] = [item for item in items if item not in others]
+    deal(items)
+
+
+def outside(items, part, parts):
+    """The cases of matrices that are not in this part. Each case is in one, and no part is without a case of each."""
+    matrices = defaultdict(list)
+    for item in sorted(items, key=lambda item: zlib.crc32(item.nodeid.encode())):
+        if item.get_closest_marker("matrix"):
+            matrices[item.function].append(item)
+    return {
+        case
+        for cases in matrices.values()
+        for number, case in enumerate(cases, 1)
+        if (number - part) % min(parts, len(cases))
+    }
+
+
+def deal(items):
     """Deals the long tests out to the workers, each of which gets a stretch of the list.
 
     One that is begun last would keep a single processor busy while the others have nothing left to do.

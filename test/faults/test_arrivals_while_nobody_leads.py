@@ -103,6 +103,7 @@ def life(at, *, before, opened):
 
 @pytest.mark.parametrize("opened", [False, True], ids=["cordoned", "uncordoned"])
 @pytest.mark.parametrize("before", [True, False], ids=["before a write", "after a write"])
+@pytest.mark.matrix
 def test_a_pod_that_lands_while_nobody_leads_is_asked_to_go_before_the_machine_is_switched_off(before, opened):
     at = 1
     while life(at, before=before, opened=opened):

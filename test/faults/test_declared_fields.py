@@ -84,6 +84,7 @@ def attempt(cluster, model, name, spec):
 
 @pytest.mark.parametrize("phase", PHASES)
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.matrix
 def test_a_spoilt_field_is_refused_by_name_or_does_no_harm(cluster, kind, phase):
     model = KINDS[kind]
     life = Life(cluster, phase)

@@ -47,6 +47,7 @@ def brought(cluster, phase):
 
 @pytest.mark.parametrize("forged", FORGED, ids=lambda forged: " ".join(str(v) for v in forged.values())[:40])
 @pytest.mark.parametrize("phase", PHASES)
+@pytest.mark.matrix
 def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(cluster, phase, forged):
     claim = brought(cluster, phase)
     cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
@@ -80,6 +81,7 @@ def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(clu
     ids=" ".join,
 )
 @pytest.mark.parametrize("phase", PHASES)
+@pytest.mark.matrix
 def test_a_forged_report_of_a_slot_changes_no_power_command(cluster, phase, forged):
     claim = brought(cluster, phase)
     cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")

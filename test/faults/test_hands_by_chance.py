@@ -83,6 +83,7 @@ def cluster():
 
 @pytest.mark.timeout(150)
 @pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.matrix
 def test_whatever_hands_do_no_machine_is_stranded_or_powered_wrongly(cluster, seed):
     chance = random.Random(seed)
     hands = Hands(cluster, chance, list(MACHINES))

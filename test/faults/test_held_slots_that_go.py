@@ -51,6 +51,7 @@ def nothing_left(cluster):
 @pytest.mark.parametrize("apart", [0, 0.5, 5, 300])
 @pytest.mark.parametrize("first", [take_back, delete_slot], ids=["held first", "deleted first"])
 @pytest.mark.parametrize("was", [never_used, serving, off_again])
+@pytest.mark.matrix
 def test_slot_and_veto_end_together_whichever_comes_first_and_whatever_the_machine_did(cluster, was, first, apart):
     cluster.machine()
     was(cluster)

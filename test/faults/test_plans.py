@@ -79,6 +79,7 @@ def failures_of_three(story, choose):
 
 @pytest.mark.parametrize("fault", Fault, ids=lambda fault: fault.name.lower())
 @pytest.mark.parametrize("story", STORIES, ids=str)
+@pytest.mark.matrix
 def test_an_operator_broken_at_any_write_ends_where_a_clean_run_ends(story, fault):
     world = VirtualWorld()
     clean = recorded(world, story, times=1)
@@ -104,6 +105,7 @@ def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean
 
 @pytest.mark.any_control_plane
 @pytest.mark.parametrize("story", STORIES, ids=str)
+@pytest.mark.matrix
 def test_a_whole_manager_broken_at_a_write_ends_where_a_clean_run_ends(world, story):
     clean = recorded(world, story)
     # A story of several rounds takes as many times as long, and so few of its plans are new.
@@ -113,11 +115,13 @@ def test_a_whole_manager_broken_at_a_write_ends_where_a_clean_run_ends(world, st
 
 
 @pytest.mark.parametrize("story", SCHEDULED, ids=str)
+@pytest.mark.matrix
 def test_a_schedule_whose_operator_breaks_at_a_write_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, of_schedules) == []
 
 
 @pytest.mark.parametrize("story", RECLAIMED, ids=str)
+@pytest.mark.matrix
 def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, of_reclaims) == []
 

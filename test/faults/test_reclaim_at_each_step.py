@@ -119,6 +119,7 @@ LEGAL_MOVES_TO_AN_END = {
 
 
 @pytest.mark.parametrize("story", STORIES, ids=lambda story: story.__name__)
+@pytest.mark.matrix
 def test_a_machine_that_its_owner_takes_at_any_write_of_an_operation_is_powered_by_nobody(story):
     writes = play(story).writes
     assert len(writes) >= 5

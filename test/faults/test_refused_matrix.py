@@ -319,6 +319,7 @@ def given_back_by_its_owner(cluster):
 
 
 @pytest.mark.parametrize("case", cases(), ids=str)
+@pytest.mark.matrix
 def test_a_refusal_is_said_costs_nothing_and_heals(cluster, case):
     refuser, machine = Refuser(), "n" if case.operation == "adoption" else "m"
     cluster.refuse_by(refuser.answer)

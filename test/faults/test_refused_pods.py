@@ -104,6 +104,7 @@ def test_a_claim_withdrawn_while_its_pods_are_refused_ends_without_any_command(c
 
 
 @pytest.mark.parametrize("asked", ["by a claim's end", "by nobody's claim"])
+@pytest.mark.matrix
 def test_a_shutdown_whose_pod_is_refused_is_taken_back_and_tried_again_until_it_heals(cluster, words, asked):
     cluster.machine()
     claim = cluster.ready()

@@ -25,6 +25,7 @@ def job_is_over(cluster):
 
 @pytest.mark.parametrize("seconds", [0.5, 5, 40, 90])
 @pytest.mark.parametrize("later", [0, 20, 50])
+@pytest.mark.matrix
 def test_a_machine_that_is_coming_up_serves_the_claim_that_superseded_its_own(cluster, seconds, later):
     cluster.machine()
     cluster.script("on", "m", seconds=seconds)
@@ -208,6 +209,7 @@ def revive(cluster, killer, seconds=0.5):
 
 
 @pytest.mark.parametrize(("script", "first"), [(0.5, False), (20, True)])
+@pytest.mark.matrix
 def test_a_manager_killed_at_any_write_of_it_sends_no_second_command(script, first):
     """Before one write and after the next; what one length of the script leaves out, the other one has."""
     writes = play(0, after=False, script=script)

@@ -38,6 +38,7 @@ STEPS = {
 
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", STEPS)
+@pytest.mark.matrix
 def test_a_lead_handed_over_in_the_middle_of_a_boot_ends_in_one_power_on(scene, step, answered):
     """The old leader's request arrives late (before), or its reply does (after); both act for a while."""
     first = scene.watched_manager()
@@ -68,6 +69,7 @@ SHUTDOWN_STEPS = {
 
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", SHUTDOWN_STEPS)
+@pytest.mark.matrix
 def test_a_lead_handed_over_in_the_middle_of_a_shutdown_ends_in_one_power_off(scene, step, answered):
     first = scene.watched_manager()
     claim = scene.ready()

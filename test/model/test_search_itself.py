@@ -21,6 +21,7 @@ def test_the_search_is_the_same_in_every_run(monkeypatch):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", GUARDS | OWNER_GUARDS)
+@pytest.mark.matrix
 def test_without_a_guard_there_is_a_counterexample(monkeypatch, name):
     guard = (GUARDS | OWNER_GUARDS)[name]
     guard.remove(monkeypatch)

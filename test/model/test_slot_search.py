@@ -64,6 +64,7 @@ def search():
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", BOUNDS)
+@pytest.mark.matrix
 def test_every_reachable_state_keeps_the_rules_and_finds_its_rest(search, name):
     result = search.run([scenarios.start(name, *bound) for bound in bounds(name)])
     print(f"\n{name}: {result.report()}")
