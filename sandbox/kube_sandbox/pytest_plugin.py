@@ -8,6 +8,7 @@ controllers and nodes beside it. `docs/test-your-own-operator.md` shows each of 
 from __future__ import annotations
 
 import contextlib
+import re
 from typing import TYPE_CHECKING
 
 import pytest
@@ -23,13 +24,15 @@ if TYPE_CHECKING:
 
 EMBEDDED_ONLY = frozenset({"faults", "write_log", "cluster_clock"})
 MARKER = "any_control_plane"
+SINCE = "kubernetes_since"
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the marker known."""
+    """Make the markers known."""
     config.addinivalue_line(
         "markers", f"{MARKER}: uses control_plane and nothing that only the embedded one has (set by itself)"
     )
+    config.addinivalue_line("markers", f'{SINCE}("1.31"): holds from that release on, and is skipped on older ones')
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -39,6 +42,20 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         used = set(getattr(item, "fixturenames", ()))
         if "control_plane" in used and not used & EMBEDDED_ONLY:
             item.add_marker(MARKER)
+        if isinstance(item, pytest.Function) and item.get_closest_marker(SINCE) and "_new_enough" not in used:
+            # Before all others: what they set up may be just what an older server refuses.
+            item.fixturenames.insert(0, "_new_enough")
+
+
+@pytest.fixture
+def _new_enough(request: pytest.FixtureRequest, control_plane: ControlPlane) -> None:
+    for mark in request.node.iter_markers(SINCE):
+        match mark.args:
+            case [str(release)] if re.fullmatch(r"1\.\d+", release):
+                if control_plane.minor < int(release.removeprefix("1.")):
+                    pytest.skip(f"holds from Kubernetes {release} on, and this is 1.{control_plane.minor}")
+            case _:
+                pytest.fail(f'{SINCE} got {mark.args}: give one release as a string, such as "1.31"', pytrace=False)
 
 
 @pytest.fixture(scope="session")

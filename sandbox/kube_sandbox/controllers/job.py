@@ -114,7 +114,15 @@ class JobController(Controller[Key]):
         uncounted = body["uncountedTerminatedPods"] or {}
         body["uncountedTerminatedPods"] = {field: uncounted.get(field) for field in ("succeeded", "failed")}
         patch = {"metadata": {"resourceVersion": objects.metadata(job)["resourceVersion"]}, "status": body}
-        stored = await self.client.patch(resources.path(resources.JOBS, namespace, name, "status"), patch, MERGE_PATCH)
+        target = resources.path(resources.JOBS, namespace, name, "status")
+        try:
+            stored = await self.client.patch(target, patch, MERGE_PATCH)
+        except ApiStatusError as error:
+            if "cannot set SuccessCriteriaMet" not in str(error):
+                raise
+            # Kubernetes 1.30 keeps that condition for Jobs with a success policy; others end without it.
+            body["conditions"] = [entry for entry in status["conditions"] if entry["type"] != "SuccessCriteriaMet"]
+            stored = await self.client.patch(target, patch, MERGE_PATCH)
         self._jobs.observe(stored)
         return stored
 

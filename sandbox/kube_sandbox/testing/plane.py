@@ -87,6 +87,12 @@ class ControlPlane(ABC):
             "PATH": os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)]),
         }
 
+    @functools.cached_property
+    def minor(self) -> int:
+        """Which Kubernetes it is: 31 for 1.31.4."""
+        # The field `minor` is no number in the builds of some distributors.
+        return int(self.client.get("/version")["gitVersion"].split(".")[1])
+
     # Users
 
     @functools.cached_property

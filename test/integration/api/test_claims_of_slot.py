@@ -15,6 +15,7 @@ def claims(api, place):
     return f"{place}/nodeclaims"
 
 
+@pytest.mark.kubernetes_since("1.31")
 def test_claims_are_selected_by_the_slot_that_they_name(api, claims):
     found = api.request("GET", f"{claims}?fieldSelector=spec.slotRef.name%3Drack-1").json()
     assert sorted(item["metadata"]["name"] for item in found["items"]) == ["a", "c"]

@@ -5,7 +5,7 @@ import pytest
 from kube_sandbox.status import ApiStatusError
 
 # rule, a value that keeps it, a value that breaks it
-RULES = [
+OLD = [
     ("self.find('[0-9]+') == '12'", "a12b3", "ab"),
     ("self.findAll('[0-9]+').size() == 2", "a12b3", "a1"),
     ("self.findAll('[0-9]', 1) == ['1']", "12", "21"),
@@ -20,7 +20,6 @@ RULES = [
     ("quantity(self).isGreaterThan(quantity('1Gi'))", "2000Mi", "1000Mi"),
     ("quantity(self).isLessThan(quantity('1'))", "500m", "1"),
     ("quantity(self).compareTo(quantity('1000m')) == 0", "1", "2"),
-    ("quantity(self) == quantity('1Gi')", "1024Mi", "1G"),
     ("quantity(self).isInteger() && quantity(self).asInteger() == 1000", "1k", "1.5"),
     ("quantity(self).add(quantity('1')).sub(1).isGreaterThan(quantity('0'))", "1m", "-1m"),
     ("isURL(self)", "https://a.example/x", "a.example"),
@@ -29,26 +28,40 @@ RULES = [
     ("url(self).getHostname() == '::1'", "http://[::1]:80/", "http://127.0.0.1/"),
     ("url(self).getEscapedPath() == '/x%20y'", "http://a/x%20y", "http://a/x"),
     ("url(self).getQuery()['k'] == ['1', '2']", "http://a/?k=1&k=2", "http://a/?k=1"),
+]
+OF_ADDRESSES = [
     ("isIP(self)", "::1", "1.2.3"),
     ("ip(self).family() == 6", "::1", "1.2.3.4"),
     ("isCIDR(self)", "10.0.0.0/8", "10.0.0.0"),
     ("cidr('10.0.0.0/8').containsIP(self)", "10.1.2.3", "11.0.0.1"),
     ("cidr(self).prefixLength() == 8", "10.0.0.0/8", "10.0.0.0/9"),
 ]
+# Older servers reckon that comparing two quantities costs without bound.
+OF_EQUALITY = [("quantity(self) == quantity('1Gi')", "1024Mi", "1G")]
+SINCE = {30: OLD, 31: OF_ADDRESSES, 32: OF_EQUALITY}
+RULES = [(minor, *case) for minor, cases in SINCE.items() for case in cases]
 
 
 @pytest.fixture(scope="session")
-def ruled(define):
+def ruled(define, control_plane):
+    """A kind with the rules that this server takes: it refuses the whole kind for one that it does not."""
     properties = {
         f"f{number}": {"type": "string", "maxLength": 30, "x-kubernetes-validations": [{"rule": rule}]}
-        for number, (rule, _, _) in enumerate(RULES)
+        for number, (minor, rule, _, _) in enumerate(RULES)
+        if minor <= control_plane.minor
     }
     define("ruleds", "Ruled", {"type": "object", "properties": {"spec": {"type": "object", "properties": properties}}})
 
 
-@pytest.mark.parametrize("number", range(len(RULES)), ids=[rule for rule, _, _ in RULES])
+@pytest.mark.parametrize(
+    "number",
+    [
+        pytest.param(number, id=rule, marks=pytest.mark.kubernetes_since(f"1.{minor}"))
+        for number, (minor, rule, _, _) in enumerate(RULES)
+    ],
+)
 def test_a_rule_tells_a_value_that_keeps_it_from_one_that_breaks_it(api, namespace, ruled, number):
-    rule, good, bad = RULES[number]
+    _, rule, good, bad = RULES[number]
     path = f"/apis/test.example.dev/v1/namespaces/{namespace}/ruleds"
     frame = {"apiVersion": "test.example.dev/v1", "kind": "Ruled"}
     api.create(path, {**frame, "metadata": {"name": "good"}, "spec": {f"f{number}": good}})

@@ -178,14 +178,26 @@ def test_a_pod_on_a_node_leaves_gracefully_and_a_budget_can_refuse_its_eviction(
     assert api.get(f"{budgets}/b")["status"]["disruptionsAllowed"] == 0
 
 
-def test_a_job_gets_its_selector_and_a_finished_one_stays_finished(api, namespace):
-    jobs = f"/apis/batch/v1/namespaces/{namespace}/jobs"
+@pytest.fixture
+def jobs(namespace):
+    return f"/apis/batch/v1/namespaces/{namespace}/jobs"
+
+
+@pytest.fixture
+def job(api, jobs):
     template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "example.dev/none"}]}}
-    job = api.create(jobs, {"metadata": {"name": "j"}, "spec": {"template": template}})
+    return api.create(jobs, {"metadata": {"name": "j"}, "spec": {"template": template}})
+
+
+def test_a_job_gets_its_selector_and_keeps_its_completions(api, jobs, job):
     uid = job["metadata"]["uid"]
     assert job["spec"]["selector"] == {"matchLabels": {"batch.kubernetes.io/controller-uid": uid}}
     with refused(422, "Invalid", "spec.completions"):
         api.patch(f"{jobs}/j", {"spec": {"completions": 2}})
+
+
+@pytest.mark.kubernetes_since("1.32")
+def test_the_end_of_a_job_is_announced_and_final(api, jobs, job):
     with refused(422, "Invalid", "without the SuccessCriteriaMet=true condition"):
         api.patch(f"{jobs}/j/status", {"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
     conditions = [{"type": kind, "status": "True"} for kind in ("SuccessCriteriaMet", "Complete")]

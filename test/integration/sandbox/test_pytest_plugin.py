@@ -68,6 +68,31 @@ def test_a_fault_that_never_struck_fails_its_test(project):
     result.stdout.fnmatch_lines(["never struck, so that the test shows nothing of it: *resource='secret'*"])
 
 
+def test_what_needs_a_newer_kubernetes_is_skipped_before_anything_of_it_is_set_up(project):
+    project.makepyfile(
+        """
+        import pytest
+
+        since = pytest.mark.kubernetes_since
+
+        @pytest.fixture(scope="session")
+        def refused(control_plane):
+            raise RuntimeError
+
+        @since("1.100")
+        def test_later(refused):
+            pass
+
+        @pytest.mark.parametrize("it", [0, *(pytest.param(it, marks=since(it)) for it in ("1.36", "1.37", 1.30))])
+        def test_each_by_itself(control_plane, it):
+            pass
+        """
+    )
+    result = project.runpytest_subprocess("-rs", "--strict-markers")
+    result.assert_outcomes(passed=2, skipped=2, errors=1)
+    result.stdout.fnmatch_lines(["kubernetes_since got (1.3,): give*", "*from Kubernetes 1.37 on, and this is 1.36"])
+
+
 def test_what_a_test_breaks_does_not_hinder_its_end(control_plane, faults):
     with control_plane.namespace() as name:
         broken = faults.add(Fault(kind="error", code=503))

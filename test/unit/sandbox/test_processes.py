@@ -1,7 +1,7 @@
 import asyncio
 import os
-import select
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -9,6 +9,7 @@ from kube_sandbox.clock import SystemSandboxClock
 from kube_sandbox.kubelet.runtime import StartError
 from kube_sandbox.podrunner.logs import LogQuery, LogStore
 from kube_sandbox.podrunner.process import start_process
+from kube_sandbox.testing.waiting import eventually
 
 
 class Workshop:
@@ -51,16 +52,15 @@ def shop(tmp_path):
 
 def assert_ends(pid):
     """The process is gone, or goes in the next moment: SIGKILL takes its time on a busy machine."""
-    try:
-        handle = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return
-    try:
-        poll = select.poll()
-        poll.register(handle, select.POLLIN)
-        assert poll.poll(20_000), f"process {pid} is still alive"
-    finally:
-        os.close(handle)
+
+    def ended():
+        # Not by os.pidfd_open, which a Python that was built for old kernels lacks.
+        try:
+            return "State:\tZ" in Path(f"/proc/{pid}/status").read_text("utf-8")
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+
+    eventually(ended, f"process {pid} has ended", 20)
 
 
 def run(story):

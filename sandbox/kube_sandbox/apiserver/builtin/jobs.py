@@ -141,7 +141,7 @@ def _true(status: JsonObject, kind: str) -> bool:
 
 
 def _status_problems(body: JsonObject, old: JsonObject) -> list[Cause]:
-    """The rules of Job status (since 1.31): ends are announced, complete, and final."""
+    """The rules of Job status (since 1.32): ends are announced, complete, and final."""
     status: JsonObject = body.get("status") or {}
     before: JsonObject = old.get("status") or {}
     problems: list[Cause] = []
