@@ -68,9 +68,23 @@ real-server: $(STAMP)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(REAL)/bin/kube-apiserver || \
 		$(CONDA) $(REAL) --no-deps kubernetes-server=1.34.3 etcd=3.4.16
 
+# The oldest that is supported knows the fewest fields and functions, and reckons rules dearest.
+KUBERNETES ?= 1.30.3
+CHOSEN := $(abspath $(VENV))/kubernetes-$(KUBERNETES)
+ON_CHOSEN := KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(CHOSEN)/bin} $(BIN)/python -m pytest
+
+.PHONY: chosen-server
+chosen-server: $(STAMP)
+	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(CHOSEN)/bin/kube-apiserver || \
+		$(CONDA) $(CHOSEN) --no-deps kubernetes-server=$(KUBERNETES) etcd=3.4.16
+
 .PHONY: test-kinds
-test-kinds: real-server ## Have a real kube-apiserver judge our kinds (that of KUBEBUILDER_ASSETS, else needs micromamba)
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest test/integration/api/test_crd_round_trip.py
+test-kinds: chosen-server ## Have the oldest kube-apiserver judge our kinds (needs micromamba), or that of KUBEBUILDER_ASSETS
+	@$(ON_CHOSEN) test/integration/api/test_crd_round_trip.py test/integration/kubernetes/test_fixtures.py
+
+.PHONY: test-kubernetes
+test-kubernetes: chosen-server ## Run all that holds on any control plane on the same one (KUBERNETES=1.33.4 takes another)
+	@$(ON_CHOSEN) -n 2 --dist worksteal -k any_control_plane
 
 HELM := $(abspath $(VENV))/helm
 CHART_TESTS := PATH="$(HELM)/bin:$$PATH" $(BIN)/python -m pytest -m chart

@@ -43,6 +43,7 @@ nav:
   - Install:
       - install.md
       - chart.md
+      - versions.md
       - from-kustomize.md
       - what-can-refuse-us.md
   - Power:

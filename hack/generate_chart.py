@@ -49,7 +49,7 @@ def _description() -> str:
         "type": "application",
         **{key: project[key] for key in ("name", "description", "keywords", "version")},
         "appVersion": project["version"],
-        "kubeVersion": ">=1.29.0-0",
+        "kubeVersion": ">=1.30.0-0",
         "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA)},
     }
     return yaml.safe_dump(chart, sort_keys=False, width=120)

@@ -239,6 +239,7 @@ DURATION_RULE: Final = Rule(
 POSITIVE_DURATION: Final = Rule(
     "type(self) != string || self.matches('[1-9]')",
     "must be longer than zero: leave the field out for the default",
+    "'\"' + string(self) + '\" must be longer than zero: leave the field out for the default'",
 )
 
 

@@ -11,6 +11,6 @@ keywords:
 - homelab
 version: 0.1.0
 appVersion: 0.1.0
-kubeVersion: '>=1.29.0-0'
+kubeVersion: '>=1.30.0-0'
 annotations:
   homelab-autoscaler.dev/schema: '1'

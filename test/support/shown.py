@@ -150,7 +150,8 @@ class Homelab:
                 name, "NodeClaim", name, "StartupJobCreated", f"Job {name[:6]}-startup starts the machine", hours
             )
         pod = {"containers": [{"name": "power", "image": "power"}], "restartPolicy": "Never"}
-        ends = [{"type": kind, "status": "True"} for kind in ("SuccessCriteriaMet", "Complete")]
+        announced = ["SuccessCriteriaMet"] if self.plane.minor > 30 else []
+        ends = [{"type": kind, "status": "True"} for kind in (*announced, "Complete")]
         done = {"startTime": self.ago(5.5), "completionTime": self.ago(5.49), "succeeded": 1, "conditions": ends}
         for slot, status in (("rack-3", None), ("rack-1", done)):
             labels, spec = {names.LABEL_NODE: slot, names.LABEL_JOB_TYPE: "startup"}, {"template": {"spec": pod}}

@@ -98,6 +98,8 @@ spec:
                     like 90s or 12m10s'''
                 - rule: type(self) != string || self.matches('[1-9]')
                   message: 'must be longer than zero: leave the field out for the default'
+                  messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for
+                    the default'''
               zeroOrMaxNodeScaling:
                 description: The autoscaler turns all machines of the pool on or none.
                 type: boolean

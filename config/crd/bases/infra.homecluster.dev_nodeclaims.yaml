@@ -115,6 +115,8 @@ spec:
                     like 90s or 12m10s'''
                 - rule: type(self) != string || self.matches('[1-9]')
                   message: 'must be longer than zero: leave the field out for the default'
+                  messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for
+                    the default'''
               ttlSecondsAfterFinished:
                 description: How long the claim is kept after its end; at least 120.
                 type: integer

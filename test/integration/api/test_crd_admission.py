@@ -313,7 +313,8 @@ def test_a_status_that_no_manager_could_read_is_refused(api, place, stored, stat
     stored(CLAIMS, "c6")
     with pytest.raises(ApiStatusError) as refused:
         api.patch(f"{place}/{CLAIMS}/c6/status", {"status": status})
-    assert f"status.{next(iter(status))}" in str(refused.value)
+    # Older servers name the field from within the status.
+    assert refused.value.status["details"]["causes"][0]["field"].removeprefix("status.") in status
 
 
 def test_a_misspelt_field_is_named(api, place):

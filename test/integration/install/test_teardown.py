@@ -60,7 +60,8 @@ def test_the_teardown_leaves_no_trace_and_forgets_no_owner_unless_told(cluster):
     left = kubectl(
         "get", KINDS, "-A", f"--selector=app.kubernetes.io/component={AGENT}", "--output=name", kubeconfig=kubeconfig
     )
-    assert left.stdout == ""
+    # Kubernetes 1.30 leaves `items` out of an empty list of policies, which kubectl then takes for an object.
+    assert [name for name in left.stdout.split() if not name.endswith("/<unknown>")] == []
 
     torn_down(kubeconfig, "--with-requests")
     assert not set(ANNOTATIONS) & (admin.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}).keys()

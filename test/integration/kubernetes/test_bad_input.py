@@ -16,7 +16,9 @@ BILLION_LAUGHS = "\n".join(
 pytestmark = pytest.mark.usefixtures("widgets_defined")
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 WIDGETS = "/apis/test.example.dev/v1/namespaces/default/widgets"
-fuzz = settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+fuzz = settings(
+    max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+)
 
 
 @pytest.fixture
@@ -99,7 +101,7 @@ def test_a_body_of_ten_megabytes_is_turned_away_and_disturbs_nobody(wire, api, q
         ("fieldSelector=spec.odd%3D1", 400),
         ("limit=x", 400),
         ("limit=-1", 200),
-        ("resourceVersion=x", 400),
+        pytest.param("resourceVersion=x", 400, marks=pytest.mark.kubernetes_since("1.33")),
         ("resourceVersion=99999999999", 504),
         ("continue=garbage", 400),
         ("continue=e30", 400),

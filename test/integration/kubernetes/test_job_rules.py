@@ -67,6 +67,29 @@ def refusal(api, spec, template=None):
     return [f"{cause['field']}: {cause['message']}" for cause in status["details"]["causes"]]
 
 
+# Older servers judge these otherwise, or have other words for them.
+SINCE = {
+    "two variables of one name": "1.32",
+    "a value of a variable's name": "1.32",
+    "a resource without a domain": "1.34",
+    "storage": "1.34",
+    "half a pod": "1.34",
+    "a name of a quota": "1.34",
+    "half a device": "1.34",
+    "a little more than devices": "1.34",
+    "too many devices to count": "1.34",
+    "a long value of a label": "1.36",
+    "a comparison of a toleration": "1.36",
+}
+
+
+def cases(table):
+    return [
+        pytest.param(case, id=name, marks=pytest.mark.kubernetes_since(SINCE[name]) if name in SINCE else ())
+        for name, case in table.items()
+    ]
+
+
 POSSIBLE = {
     "256 nodes": away(
         matchFields=[{"key": "metadata.name", "operator": "NotIn", "values": [f"n{i}"]} for i in range(256)]
@@ -91,7 +114,7 @@ POSSIBLE = {
 }
 
 
-@pytest.mark.parametrize("spec", POSSIBLE.values(), ids=POSSIBLE)
+@pytest.mark.parametrize("spec", cases(POSSIBLE))
 def test_a_job_can_be_created_with(api, spec):
     assert refusal(api, spec) == []
 
@@ -242,11 +265,13 @@ REFUSED = {
 }
 
 
-@pytest.mark.parametrize(("spec", "expected"), REFUSED.values(), ids=REFUSED)
-def test_a_job_is_refused_for(api, spec, expected):
+@pytest.mark.parametrize("case", cases(REFUSED))
+def test_a_job_is_refused_for(api, case):
+    spec, expected = case
     assert refusal(api, spec) == expected
 
 
+@pytest.mark.kubernetes_since("1.32")
 def test_annotations_of_a_template_have_keys_and_a_size(api):
     key = refusal(api, {}, {"metadata": {"annotations": {"no key": "x"}}})
     assert [line.split(": name part")[0] for line in key] == ['spec.template.annotations: Invalid value: "no key"']

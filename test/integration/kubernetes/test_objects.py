@@ -96,9 +96,17 @@ def test_a_broken_schema_or_rule_is_a_cause_with_its_field(api, widgets, widget,
     assert causes[0] == (reason, field)
 
 
-def test_a_transition_rule_holds_on_updates_only(api, widgets, widget):
+@pytest.mark.parametrize(
+    "said",
+    [
+        "fixed is immutable",
+        # Older servers give the type in the place of the value.
+        pytest.param('spec.fixed: Invalid value: "b": fixed is immutable', marks=pytest.mark.kubernetes_since("1.36")),
+    ],
+)
+def test_a_transition_rule_holds_on_updates_only(api, widgets, widget, said):
     api.create(widgets, widget(spec={"fixed": "a"}))
-    with refused(422, "Invalid", 'spec.fixed: Invalid value: "b": fixed is immutable'):
+    with refused(422, "Invalid", said):
         api.patch(f"{widgets}/w", {"spec": {"fixed": "b"}})
 
 

@@ -486,11 +486,12 @@ def test_while_a_stream_waits_for_more_it_keeps_nothing_of_what_was_read():
 
     def pieces():
         listed = b'{"a":1}\n' * 1000
+        before = sys.getrefcount(listed)
         yield listed
-        references.append(sys.getrefcount(listed) - 1)
+        references.append(sys.getrefcount(listed) - before)
 
     assert len(list(Stream("/x", pieces(), cut=lambda: None, release=lambda: None).lines())) == 1000
-    assert references == [1]  # the server's own
+    assert references == [0]
 
 
 def test_closing_a_stream_wakes_its_reader(script):

@@ -166,6 +166,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit, like 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                     - message: 'must be longer than zero: leave the field out for the default'
+                      messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
                 maxSize:
                   description: 'The autoscaler wants at most so many machines; also never more than there are slots that can serve.'
@@ -677,6 +678,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit, like 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                     - message: 'must be longer than zero: leave the field out for the default'
+                      messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
                 requestedAt:
                   description: 'When it was asked for.'
