@@ -54,7 +54,7 @@ resources:
     memory: 256Mi
   requests:
     cpu: 50m
-    memory: 128Mi
+    memory: 256Mi
 
 # Labels of the nodes that may run it.
 nodeSelector: {}
@@ -223,7 +223,7 @@ agent:
       memory: 64Mi
     requests:
       cpu: 10m
-      memory: 40Mi
+      memory: 64Mi
   # Labels of the nodes that may run it.
   nodeSelector:
     5spot.finos.org/reclaim-agent: enabled
@@ -264,7 +264,7 @@ clusterAutoscaler:
       memory: 512Mi
     requests:
       cpu: 50m
-      memory: 128Mi
+      memory: 512Mi
   # Labels of the nodes that may run it.
   nodeSelector: {}
   # Taints that it puts up with.

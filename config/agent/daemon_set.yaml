@@ -62,7 +62,7 @@ spec:
         resources:
           requests:
             cpu: 10m
-            memory: 40Mi
+            memory: 64Mi
           limits:
             memory: 64Mi
         securityContext:

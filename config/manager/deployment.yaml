@@ -115,10 +115,12 @@ spec:
               port: health
             periodSeconds: 2
             failureThreshold: 60
+          # It asks for all the memory that it may use: a kubelet under pressure first evicts who uses more than that.
+          # No limit of CPU, since a leader that is throttled renews its Lease late.
           resources:
             requests:
               cpu: 50m
-              memory: 128Mi
+              memory: 256Mi
             limits:
               memory: 256Mi
           securityContext:

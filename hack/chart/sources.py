@@ -29,8 +29,8 @@ COMPONENTS = {
     "prometheus": ".Values.serviceMonitor.enabled",
 }
 """Folder to the value that switches it on."""
-_OTHERS = {"default", "agent", "agent-older-kernels", "samples"}
-"""Read by name below, but for the samples: a chart that brings kinds cannot bring objects of them."""
+_OTHERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed"}
+"""Read by name below, but for two: a chart cannot bring objects of its own kinds, and has the value `resources`."""
 
 Objects = dict[tuple[str, str, str], dict[str, Any]]
 

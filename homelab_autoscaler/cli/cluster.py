@@ -13,6 +13,7 @@ from homelab_autoscaler.runtime import (
     ForbiddenError,
     KindNotServedError,
     SystemClock,
+    TooManyRequestsError,
     TransportError,
     UnauthorizedError,
     load_config,
@@ -30,6 +31,10 @@ ANSWER_WITHIN: Final = 10.0
 APPLY: Final = (
     "apply the CustomResourceDefinitions with `homelab-autoscaler manifests crds | kubectl apply --server-side -f -`"
 )
+
+
+class ServerAwayError(CommandError):
+    """The API server does not answer, or says that it cannot yet."""
 
 
 def cluster_config(kubeconfig: str | None, context: str | None = None) -> ClientConfig:
@@ -60,7 +65,8 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
     """Ask once for each of our kinds, so that a wrong cluster is a message at once and not a log that never ends.
 
     Raises:
-        CommandError: the server does not answer, refuses us, or does not know our kinds.
+        ServerAwayError: the server does not answer.
+        CommandError: it refuses us, or does not know our kinds.
     """
     clock = SystemClock()
     transport = Transport(config, clock)
@@ -73,7 +79,8 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
             except KindNotServedError as error:
                 raise CommandError(f"{_place(config)} does not know {kind.resource.group_resource}: {APPLY}") from error
             except ApiError as error:
-                raise CommandError(told(config, error)) from error
+                away = isinstance(error, TransportError | TooManyRequestsError) or error.status >= 500
+                raise (ServerAwayError if away else CommandError)(told(config, error)) from error
     finally:
         transport.close()
 

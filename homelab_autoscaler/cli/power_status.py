@@ -83,5 +83,5 @@ def _known(slot: Node) -> str:
     found = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
     if found is None:
         return "a script switches it, which cannot be asked" if slot.spec.power is None else "not asked yet"
-    since = f" (since {found.last_transition_time:%H:%M:%S} UTC)" if found.last_transition_time else ""
+    since = f" (since {found.last_transition_time:%Y-%m-%d %H:%M:%S} UTC)" if found.last_transition_time else ""
     return f"{found.reason}{since}: {found.message}"

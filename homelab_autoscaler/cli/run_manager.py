@@ -11,6 +11,7 @@ from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.cluster import autoscaler_named, check_cluster, cluster_config
 from homelab_autoscaler.cli.failure import CommandError, UsageError
+from homelab_autoscaler.cli.first_contact import await_cluster
 from homelab_autoscaler.cli.listening import check_free
 from homelab_autoscaler.cli.run_notices import NoticeFlags, add_notices
 from homelab_autoscaler.cli.run_page import add_page
@@ -24,7 +25,16 @@ from homelab_autoscaler.monitoring.assemble import add_machine_metrics
 from homelab_autoscaler.notices.expiry import ExpiryWatch
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions, ProviderServer
-from homelab_autoscaler.runtime import LeaderElectionOptions, Manager, ManagerOptions, ServerClock, run_process
+from homelab_autoscaler.runtime import (
+    LeaderElectionOptions,
+    Manager,
+    ManagerOptions,
+    ServerClock,
+    StopSignal,
+    run_process,
+)
+from homelab_autoscaler.runtime.config import IN_POD
+from homelab_autoscaler.runtime.manager.process import stop_on_signals
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -104,7 +114,13 @@ def run(flags: ManagerFlags) -> None:
     options = _manager_options(flags, config, own)
     for flag, address in _places(flags).items():
         check_free(flag, address)
-    check_cluster(config, pools)
+    stop = StopSignal()
+    if config.source == IN_POD:
+        stop_on_signals(stop)
+        if not await_cluster(config, pools, options.clock, stop):
+            return
+    else:
+        check_cluster(config, pools)
     guard = SchemaGuard(config, options.clock)
     guard.check()
     try:
@@ -118,7 +134,7 @@ def run(flags: ManagerFlags) -> None:
             time_factor=flags.time_factor,
             observe=flags.observe,
         )
-        run_process(manager)
+        run_process(manager, stop)
     except CommandError:
         raise
     except ProviderError as error:

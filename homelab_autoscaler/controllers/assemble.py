@@ -80,6 +80,7 @@ from homelab_autoscaler.lifecycle.scopes import (
 from homelab_autoscaler.lifecycle.shutdown import Shutdown
 from homelab_autoscaler.lifecycle.shutdown_end import ShutdownEnd
 from homelab_autoscaler.lifecycle.sleep import NodeSleep
+from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
 from homelab_autoscaler.lifecycle.turns import INDEX_CIRCUIT, BootTurns, circuit_of_slot
 from homelab_autoscaler.lifecycle.unasked import Unasked
 from homelab_autoscaler.lifecycle.volumes import Volumes
@@ -224,7 +225,7 @@ class _Engine:
         watching = options.watching
         self.scopes = CachedScopes(manager.cache, self.pulse, clock, settings.off_settle, machines, watching=watching)
         self.slot_conditions = SlotConditions(client, clock, recorder)
-        pods = JobPods(client, settings)
+        pods = self.pods = JobPods(client, settings)
         self.metering = Metering(manager.cache, pods, manager.leadership)
         self.claim_recorder = ClaimRecorder(client, recorder, clock, self.metering.used_by)
         self.teller = RefusalTeller(
@@ -244,7 +245,7 @@ class _Engine:
         self.giving_back = GivingBack(client, self.marks, self.jobs, settings.return_grace)
         self.projection = Projection(client, options.agent_namespace)
         self.protection = Protection(options.own_node, options.own_pod, self.nodes.list)
-        self.reporter = Reporter(client, settings, self.metering)
+        self.reporter = Reporter(client, settings, self.metering, SlotWrites(clock))
         volumes = Volumes(client)
         self.farewell = NodeFarewell(self.marks, volumes, recorder, settings)
         self.drainer = Drainer(client, clock, settings.drain_pass)
@@ -438,6 +439,7 @@ def _build_slot_controller(manager: Manager, settings: Settings, options: Assemb
         due=engine.due,
         sleep=NodeSleep(manager.client),
         says=engine.says,
+        pods=engine.pods,
         probes=Probes(
             client=manager.client,
             jobs=engine.jobs,

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
+from homelab_api.conditions import without
 from homelab_api.v2alpha1 import (
     Call,
     ClaimPhase,
@@ -36,6 +37,7 @@ from homelab_autoscaler.controllers import slot_checks
 from homelab_autoscaler.controllers.slot_account import write_metadata
 from homelab_autoscaler.controllers.would_do import would_do
 from homelab_autoscaler.lifecycle import events, owed, succession, waits
+from homelab_autoscaler.lifecycle.job_failure import last_failure
 from homelab_autoscaler.lifecycle.lock import LockKind, LockRefusedError, read_lock
 from homelab_autoscaler.lifecycle.machine import Event, NodeMachine
 from homelab_autoscaler.lifecycle.monitor import needed
@@ -63,6 +65,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.boot import Boot
     from homelab_autoscaler.lifecycle.device_says import DeviceSays
     from homelab_autoscaler.lifecycle.farewell import NodeFarewell
+    from homelab_autoscaler.lifecycle.job_pods import JobPods
     from homelab_autoscaler.lifecycle.jobs import Jobs
     from homelab_autoscaler.lifecycle.lock import Locks
     from homelab_autoscaler.lifecycle.outsiders import Outsiders
@@ -97,6 +100,7 @@ _OWN_CONDITIONS: Final = (
     SlotCondition.LOCKED,
     SlotCondition.WAITING,
     SlotCondition.POWER_OWED,
+    SlotCondition.JOB_FAILED,
     SlotCondition.JOB_LOST,
     SlotCondition.TOKEN_NOT_MOUNTED,
     SlotCondition.WRONG_MACHINE,
@@ -166,7 +170,9 @@ class SlotReconciler:
         sleep: NodeSleep,
         says: DeviceSays,
         probes: Probes,
+        pods: JobPods,
     ) -> None:
+        self._pods = pods
         self._turns = turns
         self._client = client
         self._clock = clock
@@ -224,6 +230,7 @@ class SlotReconciler:
         elif scope.held:
             self._unlock_held(scope, this)
         elif not scope.extra_claims:
+            this.conditions += last_failure(scope)
             scope = self._operate(scope, this, read_at)
         self._report(scope, this)
         self._departure.consume_abandon(scope)
@@ -456,6 +463,7 @@ class SlotReconciler:
             self._say_row_four(scope, this)
             self._force_cleanup(scope, this)
             self._operations.ensure(*scope.key)
+            self._say_hindrance(scope, this)
             return
         this.again(scope.settle_until())
         self._say_held_up(scope, this)
@@ -468,6 +476,16 @@ class SlotReconciler:
             self._remember_machine(scope)
         self._rest(scope, this)
         this.again(self._probes.step(scope))
+
+    def _say_hindrance(self, scope: SlotScope, this: _Pass) -> None:
+        """Why a Job does not come to run is said at once. It may yet: only its end is judged."""
+        for job in scope.unfinished(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
+            why, again = self._pods.hindrance(job, scope.now)
+            this.again(again)
+            if why:
+                said = waits.job_cannot_start(job.name, why)
+                self._say_fault(scope, said, events.JOB_CANNOT_START)
+                this.conditions = [*without(this.conditions, said.type), said]
 
     def _say_row_four(self, scope: SlotScope, this: _Pass) -> None:
         """A claim of a machine that was on before: its monitor waits out a window, and then any lock."""
@@ -582,10 +600,10 @@ class SlotReconciler:
 
     # --- the report ---------------------------------------------------------------------------------------------
 
-    def _say_fault(self, scope: SlotScope, fault: Condition) -> None:
+    def _say_fault(self, scope: SlotScope, fault: Condition, reason: str = "") -> None:
         known = next((entry for entry in scope.slot.status.conditions if entry.type == fault.type), None)
         if known is None or known.message != fault.message:
-            self._events.event(scope.slot, "Warning", fault.type, fault.message)
+            self._events.event(scope.slot, "Warning", reason or fault.type, fault.message)
 
     def _report(self, scope: SlotScope, this: _Pass) -> None:
         told = slot_checks.which_machine(scope)

@@ -64,7 +64,7 @@ class Details:
         newest = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
         with time_limit(self._clock, _PATIENCE):
             scope = self._scope(machine, snapshot) if machine.knows(*DECIDING) else None
-            jobs = tuple(map(self._job, newest))
+            jobs = tuple(self._job(job, machine) for job in newest)
         return Detail(
             machine=machine_report(machine, energy_of(machine), self._readings, self._settings),
             facts=tuple(explained(scope, self._settings, told, closed)) if scope else None,
@@ -94,7 +94,7 @@ class Details:
             schedules=tuple(machine.schedules),
         )
 
-    def _job(self, job: Job) -> JobReport:
+    def _job(self, job: Job, machine: Machine) -> JobReport:
         end, failed = "", job.condition("Failed")
         if job.finished:
             with contextlib.suppress(ApiError, DeadlineExceededError):
@@ -102,7 +102,7 @@ class Details:
         if not end and failed is not None:
             end = failed.message or failed.reason
         started = job.status.start_time or job.metadata.creation_timestamp
-        return JobReport(job.name, job_type(job), job_state(job), started, end or None)
+        return JobReport(job.name, job_type(job), job_state(job, machine.slot), started, end or None)
 
     def _read_last_words(self, namespace: str, uid: str) -> str:
         pods = self._client.list(Pod, namespace, label_selector=f"controller-uid={uid}").items

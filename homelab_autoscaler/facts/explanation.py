@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import readable
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase
+from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.attempts import exhausted, exhausted_until
 from homelab_autoscaler.claim.deadlines import in_boot_window
 from homelab_autoscaler.claim.job_identity import job_type
 from homelab_autoscaler.controllers import slot_checks
 from homelab_autoscaler.facts.report import Line
 from homelab_autoscaler.facts.snapshot import only_watched
-from homelab_autoscaler.lifecycle import words
+from homelab_autoscaler.lifecycle import events, words
 from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules, drain_since
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.phase import Operation, fires, row
@@ -73,7 +73,7 @@ def explained(scope: SlotScope, settings: Settings, hours: str = "", closed: Clo
             _fires(scope, operation) if operation else f"nothing{_held_up(scope, found.operation is not None)}",
         ),
         *(("owed", text) for text in _owed(scope)),
-        *(("job", f"{job.name} ({job_type(job)}): {job_state(job)}") for job in scope.jobs),
+        *(("job", f"{job.name} ({job_type(job)}): {job_state(job, scope.slot)}") for job in scope.jobs),
         *(("condition", f"{entry.type}: {entry.message or entry.reason}") for entry in _conditions(scope)),
     )
     return [
@@ -138,17 +138,21 @@ def _held_up(scope: SlotScope, wanted: bool) -> str:  # noqa: FBT001 - one calle
     return ": an operation of the slot is not over yet"
 
 
-def job_state(job: Job) -> str:
+def job_state(job: Job, slot: Node) -> str:
     """How far a Job is, in a word or a few."""
     if job.finished:
         return "succeeded" if job.succeeded else "failed"
+    if any(one.reason == events.JOB_CANNOT_START and job.name in one.message for one in slot.status.conditions):
+        return "cannot start"
     return "waits for its release" if job.suspended else "runs"
 
 
 def _conditions(scope: SlotScope) -> list[Condition]:
     entries = [*scope.slot.status.conditions, *(scope.owner.status.conditions if scope.owner else ())]
     quiet = {"Observed", "Usable", "Autoscaler", "Ready", "MachineCommitted", "MachineObservedOff"}
-    return [entry for entry in entries if entry.status == "True" and entry.type not in quiet]
+    # What slot and claim both say is told once.
+    once = {(one.type, one.message): one for one in entries if one.status == "True" and one.type not in quiet}
+    return list(once.values())
 
 
 def _waits(scope: SlotScope, settings: Settings) -> list[Line]:

@@ -157,7 +157,7 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
             "periodSeconds": 30,
             "timeoutSeconds": 10,
         },
-        "resources": {"requests": {"cpu": "10m", "memory": "40Mi"}, "limits": {"memory": "64Mi"}},
+        "resources": {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "64Mi"}},
         "securityContext": {
             "allowPrivilegeEscalation": False,
             "readOnlyRootFilesystem": True,

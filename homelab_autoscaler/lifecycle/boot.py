@@ -459,17 +459,13 @@ class Boot:
     def _fail(
         self, scope: SlotScope, claim: NodeClaim, job: Job, why: str, *, timed_out: bool, ran: Ran = Ran.MAYBE
     ) -> None:
-        words = self._pods.words(job)
-        if words:
-            why = words
-        elif ran is Ran.NEVER:
-            why = f"{why or 'it failed'}; no container of it ever ran"
+        text = self._pods.failure(job, why, ran)
         reason = Reason.STARTUP_JOB_TIMEOUT if timed_out else Reason.STARTUP_JOB_FAILED
 
         def work() -> None:
             present = self._client.get(NodeClaim, claim.name, claim.namespace)
             if present.uid == claim.uid and in_boot_window(present):
-                self._claims.fail(present, reason, f"Job {job.name}: {why}" if why else f"Job {job.name} failed")
+                self._claims.fail(present, reason, text)
 
         event = Event.JOB_TIMEOUT if timed_out else Event.JOB_FAILED
         NodeMachine(MachineState.STARTINGUP).fire(event, work)

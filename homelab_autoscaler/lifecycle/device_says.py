@@ -73,6 +73,19 @@ class DeviceSays:
                 self.hear(scope, latest)
         self._heard.setdefault(scope.key, "")
 
+    def await_answer(self, scope: SlotScope, job: Job) -> datetime | None:
+        """Take in why a Job that only asks does not come to run, if so; when to look again."""
+        why, again = self._pods.hindrance(job, scope.now)
+        if why:
+            said = condition(SlotCondition.POWER, None, "NotAsked", f"Job {job.name} cannot start: {why}")
+            with self._lock:
+                self._known[scope.key] = said
+        return again
+
+    def why_not(self, job: Job) -> str:
+        """For people, where `learn` had no answer."""
+        return self._pods.trouble(job) or "it ended without a word"
+
     def learn(self, scope: SlotScope, job: Job) -> Answer | None:
         """Take in what the driver of this ended Job says; None for a script, and when its pod is gone."""
         end = self._pods.driver_end(job)

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
+from homelab_autoscaler.lifecycle import pod_trouble
 from homelab_autoscaler.lifecycle.driver_end import DriverEnd, driver_end
 from homelab_autoscaler.lifecycle.jobs import counts_from, template_annotations
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _MANY: Final = 256
-_ON_ITS_WAY: Final = frozenset({"ContainerCreating", "PodInitializing"})
 _PREFIX: Final = "Error creating: "
 
 
@@ -69,6 +69,8 @@ class _Seen:
     pods: dict[str, _Sight] = field(default_factory=dict)
     present: frozenset[str] = frozenset()
     """Those that were there at the last look and not final."""
+    trouble: str = ""
+    """What was last seen to be wrong with one, before anybody ended it."""
 
 
 class JobPods:
@@ -129,6 +131,30 @@ class JobPods:
         """Whether a container of the released Job was started; so counts a pod that still has time to come to it."""
         return now < counts_from(job, now) + self.wait or any(pod.ever_ran for pod in self._pods(job))
 
+    # --- a pod that does not start ------------------------------------------------------------------------------
+
+    def hindrance(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
+        """What keeps the pod of an unfinished Job from running, or ""; and when to ask again, as no pod is watched."""
+        if job.status.ready or not job.status.active:
+            return "", None
+        first = counts_from(job, now) + self.wait / 10  # Most pods run by then, and cost no request.
+        if now < first:
+            return "", first
+        pod = next((pod for pod in self._pods(job) if not pod.marked), None)
+        if pod is None or pod.ended or pod.status.phase == "Running":
+            return "", None
+        words = pod_trouble.of_status(pod) or ("" if pod.ever_ran else pod_trouble.of_events(self._events(pod)))
+        if not words:
+            return "", now + self.wait / 4
+        with self._lock:
+            self._seen.setdefault(job.uid, _Seen()).trouble = words
+        return words, now + self.wait / 2
+
+    def trouble(self, job: Job) -> str:
+        """Why the Job's pod did not start, or failed, as Kubernetes said it at the last look; "" if it did not."""
+        with self._lock:
+            return self._seen.get(job.uid, _Seen()).trouble
+
     # --- a Job that ended ---------------------------------------------------------------------------------------
 
     def look(self, job: Job) -> None:
@@ -145,6 +171,10 @@ class JobPods:
                 started = known.started or pod.ever_ran or not speaks.get(node, True)
                 driver = driver_end(job, pod) or known.driver
                 seen.pods[pod.uid] = _Sight(started, hopeless=_hopeless(pod, self.wait), driver=driver)
+                # Of a pod that is being deleted the status soon tells only that it was killed.
+                trouble = "" if pod.marked else pod_trouble.of_status(pod)
+                if trouble or (pod.ever_ran and not pod.marked):
+                    seen.trouble = trouble
             seen.present = frozenset(pod.uid for pod in pods if not pod.ended)
 
     def ran(self, job: Job, ended: datetime, now: datetime) -> Ran:
@@ -161,6 +191,12 @@ class JobPods:
             seen = self._seen.get(job.uid)
         ends = [sight.driver.words for sight in seen.pods.values() if sight.driver] if seen else []
         return next((words for words in ends if words), "")
+
+    def failure(self, job: Job, verdict: str, ran: Ran) -> str:
+        """Why the Job failed: its driver's words, else `verdict` with those about its pod. To be asked after `ran`."""
+        parts = (self.trouble(job), verdict, "no container of it ever ran" if ran is Ran.NEVER else "")
+        why = self.words(job) or "; ".join(part for part in parts if part)
+        return f"Job {job.name}: {why}" if why else f"Job {job.name} failed"
 
     def driver_end(self, job: Job) -> DriverEnd | None:
         """How the power driver of the ended Job ended; None for a script, and when its pod is gone."""
@@ -200,8 +236,8 @@ class JobPods:
         found = self._client.list(Pod, job.namespace, label_selector=f"controller-uid={job.uid}").items
         return [pod for pod in found if (owner := pod.metadata.controller_owner()) and owner.uid == job.uid]
 
-    def _events(self, job: Job) -> list[CoreEvent]:
-        return self._client.list(CoreEvent, job.namespace, field_selector=f"involvedObject.uid={job.uid}").items
+    def _events(self, about: Job | Pod) -> list[CoreEvent]:
+        return self._client.list(CoreEvent, about.namespace, field_selector=f"involvedObject.uid={about.uid}").items
 
     def _speaks(self, node_name: str) -> bool:
         """Whether the kubelet that has the pod tells of it: its node is Ready."""
@@ -224,7 +260,7 @@ def _hopeless(pod: Pod, wait: timedelta) -> bool:
     if created is None or ends is None:
         return False
     waits = [entry.waits_for for entry in pod.status.container_statuses]
-    stuck = bool(waits) and all(reason and reason not in _ON_ITS_WAY for reason in waits)
+    stuck = bool(waits) and all(reason and reason not in pod_trouble.ON_ITS_WAY for reason in waits)
     return stuck or not pod.spec.node_name or ends - created >= wait
 
 

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1.pod import ContainerSpec
     from homelab_autoscaler.lifecycle.power_command import PowerCommand
 
+_SCRIPT_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
+"""Of a container that names none: without any it is the first to be evicted, and a quota refuses its pod."""
 _USER: Final = 65532
 _BEFORE: Final = "before"
 _AFTER: Final = "after"
@@ -185,6 +187,7 @@ def _container(name: str, said: ContainerSpec, context: Mapping[str, str]) -> Js
     container: JsonObject = {
         "name": name,
         "image": said.image,
+        "resources": _SCRIPT_RESOURCES,
         "env": [entry.to_json() for entry in said.env if entry.name not in context]
         + [{"name": key, "value": value} for key, value in context.items()],
         "volumeMounts": [

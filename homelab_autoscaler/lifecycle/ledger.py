@@ -37,7 +37,7 @@ class ShutdownLedger:
         lost: why nobody knows how the Job ended; "" for one whose end was seen.
         idle: the asker's latest Job that ended did so without a container having run: it asked the machine for nothing.
         nobody: the same, since its power driver found nobody: the machine was tried.
-        said: what the power driver of the latest Job that failed said last; "" for a script.
+        said: why the latest Job failed, as its power driver said, or else Kubernetes of its pod.
         counted_job: the Job that the latest of `attempts` was counted for: it existed.
         drain_since: when the drain for the asker began: the drain's limit counts from here, whatever becomes of the
             marks on the node, and of the process.

@@ -24,7 +24,7 @@ _ASKING: Final = 120
 """Seconds that a question may take."""
 _TELLING: Final = ("redfish", "ipmi", "proxmox", "plug", "mqtt", "snmp")
 """Drivers whose device knows whether the machine is on; those first that know it of the machine and not of a relay."""
-_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "128Mi"}}
+_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "128Mi"}, "limits": {"memory": "128Mi"}}
 
 
 @dataclass(frozen=True, slots=True)

@@ -147,8 +147,9 @@ class Probes:
         self._says.catch_up(scope, record.at)
         job = next(iter(self._known.by_index(INDEX_PROBED, f"{slot.namespace}/{slot.name}")), None)
         if job is not None:
-            if job.finished:
-                self._take_in(scope, record, job)
+            if not job.finished:
+                return self._says.await_answer(scope, job)
+            self._take_in(scope, record, job)
             return None
         request = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
         asked = bool(request) and request != record.asked
@@ -192,7 +193,7 @@ class Probes:
         if record.job != job.uid:
             answer = self._says.learn(scope, job)
             against = record.against + 1 if answer and _contradicts(scope, answer.way) else 0
-            text = readable(answer.words if answer else "it ended without a word", 400)
+            text = readable(answer.words if answer else self._says.why_not(job), 400)
             self._remember(scope.slot, replace(record, job=job.uid, answer=text, against=against))
             if against == _MISMATCH:
                 self._events.event(scope.slot, "Warning", events.POWER_MISMATCH, text)

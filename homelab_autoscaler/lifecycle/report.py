@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.lifecycle.metering import Metering
     from homelab_autoscaler.lifecycle.scope import SlotScope
+    from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
 
@@ -27,7 +28,9 @@ if TYPE_CHECKING:
 class Reporter:
     """Writes Node.status of slots, except lastClaim."""
 
-    def __init__(self, client: Client, settings: Settings, metering: Metering) -> None:
+    def __init__(self, client: Client, settings: Settings, metering: Metering, writes: SlotWrites) -> None:
+        client.on_write(writes.heard)
+        self._writes = writes
         self._metering = metering
         self._client = client
         self._settings = settings
@@ -80,7 +83,8 @@ class Reporter:
         if not status:
             return True
         try:
-            self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+            with self._writes.replacing(slot):
+                self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
         except ConflictError:
             return False
         return True

@@ -314,10 +314,11 @@ class Shutdown:
     def _spent(self, scope: SlotScope, until: datetime) -> ShutdownStep:
         owner = scope.owner
         said = scope.ledger.said
+        suspect = "the shutdown script" if scope.slot.spec.shutdown_pod_spec else "what its slot says under power"
         text = (
             f"{self._settings.max_attempts} shutdown Jobs did not switch machine {scope.slot.name} off"
             f"{f' ({said})' if said else ''}: pausing until {format_time(until)}; "
-            f"check {'what its slot says under power' if said else 'the shutdown script'}, or switch it off by hand"
+            f"check {suspect}, or switch it off by hand"
         )
         self._events.event(owner or scope.slot, "Warning", events.SHUTDOWN_ATTEMPT_LIMIT_REACHED, text)
         if owner is not None:

@@ -154,12 +154,8 @@ class ShutdownEnd:
         self._says.hear(scope, job)
         failure = job.condition("Failed")
         timed_out = failure is not None and failure.reason == "DeadlineExceeded"
-        text = f"Job {job.name}: {failure.message}" if failure and failure.message else f"Job {job.name} failed"
-        words = self._pods.words(job)
-        if words:
-            text = f"Job {job.name}: {words}"
-        elif ran is Ran.NEVER:
-            text = f"{text}; no container of it ever ran"
+        text = self._pods.failure(job, failure.message if failure else "", ran)
+        words = self._pods.words(job) or self._pods.trouble(job)
         idle, nobody = ran is Ran.NEVER, self._pods.nobody(job)
         event = Event.JOB_TIMEOUT if timed_out else Event.JOB_FAILED
         self._finish(scope, job, event, text, lambda ledger, at: ledger.ended(at, idle=idle, nobody=nobody, said=words))

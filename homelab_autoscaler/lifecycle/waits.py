@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.lock import LockRefusedError
 
 _OF_CLAIM: Final = {
+    SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
     SlotCondition.LOCKED.value: ClaimCondition.LOCKED.value,
     SlotCondition.WAITING.value: ClaimCondition.WAITING.value,
 }
@@ -108,11 +109,16 @@ def job_name_taken(why: str) -> Condition:
     return condition(SlotCondition.WAITING, True, events.JOB_NAME_TAKEN, why)
 
 
+def job_cannot_start(job_name: str, why: str) -> Condition:
+    """The pod of a released Job is there and does not come to run."""
+    return condition(SlotCondition.WAITING, True, events.JOB_CANNOT_START, f"Job {job_name} cannot start: {why}")
+
+
 def node_leaves(why: str) -> Condition:
     """The node object of an earlier boot is being deleted and still there."""
     return condition(SlotCondition.WAITING, True, events.NODE_DELETION_WAITS, why)
 
 
 def for_claim(said: Iterable[Condition]) -> list[Condition]:
-    """Those waits of a slot that its claim tells, too."""
+    """Those conditions of a slot that its claim tells, too."""
     return [entry.model_copy(update={"type": _OF_CLAIM[entry.type]}) for entry in said if entry.type in _OF_CLAIM]

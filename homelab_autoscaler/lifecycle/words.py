@@ -130,7 +130,7 @@ def steady(text: str, before: str) -> str:
 
 
 def unproven(ledger: ShutdownLedger) -> str:
-    """Why nobody knows whether a machine is off whose shutdown Jobs failed; with what its power driver said last."""
+    """Why nobody knows whether a machine is off whose shutdown Jobs failed; with how the last one did."""
     failed = "its shutdown Job found nobody" if ledger.nobody else "every shutdown Job failed"
     said = f" ({ledger.said})" if ledger.said else ""
     return f"{failed}{said}: whether the machine is off is not known"

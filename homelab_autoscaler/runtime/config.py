@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
+IN_POD = "service account"
+"""The `source` of the configuration that a pod is given."""
 _TOKEN_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
@@ -192,7 +194,7 @@ def _in_cluster(environ: Mapping[str, str]) -> ClientConfig:
     except (ConfigException, OSError) as error:
         raise ConfigError(f"the pod's service account cannot be used: {error}") from error
     namespace = _NAMESPACE_FILE.read_text().strip() if _NAMESPACE_FILE.exists() else None
-    return _from_official(configuration, namespace or None, "service account")
+    return _from_official(configuration, namespace or None, IN_POD)
 
 
 def _configuration() -> Any:

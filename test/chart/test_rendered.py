@@ -19,7 +19,10 @@ pytestmark = pytest.mark.chart
 
 CONFIG = ROOT / "config"
 ROWS = re.findall(r"^\|.*\| (`.*`) \| `(.*)` \|$", (DOCS / "chart.md").read_text(), re.MULTILINE)
-OPTIONS = {folder: [f"{path}=true" for path in re.findall("`(.*?)`", values)] for values, folder in ROWS}
+OPTIONS = {
+    folder: [path if "=" in path else f"{path}=true" for path in re.findall("`(.*?)`", values)]
+    for values, folder in ROWS
+}
 """Folder of config/ to its values, as the page tells people."""
 EVERYTHING = [value for values in OPTIONS.values() for value in values]
 PARTS = [entry[3:] for entry in yaml.safe_load((CONFIG / "default/kustomization.yaml").read_text())["resources"]]

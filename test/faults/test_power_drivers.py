@@ -201,6 +201,12 @@ def ask(cluster, value):
     cluster.client.patch(Node, "m", "lab", patch)
 
 
+def test_a_question_whose_pod_cannot_start_says_why(driven):
+    driven.script("ask", "m", image_missing=True)
+    ask(driven, "1")
+    driven.until("said", lambda: "cannot start: ImagePullBackOff" in str(driven.slot().status.conditions), within=10)
+
+
 def test_what_the_device_said_is_a_condition_and_it_is_asked_again_after_five_minutes(driven):
     driven.until("reported", lambda: power_said(driven) == ("Unknown", "NotAsked"), within=30)
     claim = driven.ready()

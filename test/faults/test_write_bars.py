@@ -33,3 +33,15 @@ def test_a_shutdown_takes_at_most_sixteen_writes_the_dry_run_of_its_job_among_th
     cluster.run(60)
     shutdown = counted(cluster, since)
     assert len(shutdown) + len(tried) <= 16, [*shutdown, *tried]
+
+
+def test_no_report_is_sent_for_a_version_of_the_slot_that_the_manager_itself_has_replaced(cluster):
+    cluster.machine()
+    cluster.run(5)
+    wire, sent = cluster.operator.client.transport, []
+    wire.writes.clear()
+    wire.after = lambda method, target, body: sent.append(target) if "/nodes/m/status" in target else None
+    claim = cluster.ready()
+    cluster.unclaim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert len(sent) == sum(write.endswith("/nodes/m/status") for write in wire.writes) > 0

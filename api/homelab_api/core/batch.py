@@ -33,6 +33,7 @@ class JobStatus(KubeModel):
     start_time: Time | None = None
     completion_time: Time | None = None
     active: int = 0
+    ready: int = 0
     succeeded: int = 0
     failed: int = 0
     conditions: list[JobCondition] = Field(default_factory=list)

@@ -69,10 +69,22 @@ class ContainerStatus(KubeModel):
         return str(waiting.get("reason") or "") if waiting else ""
 
 
+class PodCondition(KubeModel):
+    """A step of a pod's way, and why it has not been taken."""
+
+    type: str = ""
+    status: str = ""
+    reason: str = ""
+    message: str = ""
+
+
 class PodStatus(KubeModel):
     """How far a pod got."""
 
     phase: str = ""
+    reason: str = ""
+    message: str = ""
+    conditions: list[PodCondition] = Field(default_factory=list)
     container_statuses: list[ContainerStatus] = Field(default_factory=list)
     init_container_statuses: list[ContainerStatus] = Field(default_factory=list)
 

@@ -264,4 +264,4 @@ class MinimalPodSpec(ContainerSpec):
     ] = Field(default_factory=list)
     """Tolerations, besides those for control-plane nodes that every lifecycle pod has."""
     resources: Annotated[JsonObject | None, ShapeOf(ResourceRequirements)] = None
-    """Requests and limits of the container."""
+    """Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit."""

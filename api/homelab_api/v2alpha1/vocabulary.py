@@ -164,6 +164,8 @@ class ClaimCondition(StrEnum):
     LOCKED = "Locked"
     WAITING = "Waiting"
     REFUSED = "Refused"
+    JOB_FAILED = "JobFailed"
+    """How the last Job failed, in the words of its power driver or of Kubernetes."""
     JOB_LOST = "JobLost"
 
 
@@ -177,6 +179,8 @@ class SlotCondition(StrEnum):
     INVALID_SLOT = "InvalidSlot"
     EXHAUSTED = "Exhausted"
     POWER_OWED = "PowerOwed"
+    JOB_FAILED = "JobFailed"
+    """How the last Job failed, in the words of its power driver or of Kubernetes."""
     JOB_LOST = "JobLost"
     POWER_UNKNOWN = "PowerUnknown"
     POWER_FLAPPING = "PowerFlapping"

@@ -87,7 +87,7 @@ spec:
           resources:
             requests:
               cpu: 50m
-              memory: 128Mi
+              memory: 512Mi
             limits:
               memory: 512Mi
           securityContext:

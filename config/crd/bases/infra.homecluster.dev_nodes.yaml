@@ -2603,7 +2603,8 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: Requests and limits of the container.
+                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
+                      as request and limit.'
                     type: object
                     properties:
                       requests:
@@ -2975,7 +2976,8 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: Requests and limits of the container.
+                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
+                      as request and limit.'
                     type: object
                     properties:
                       requests:
@@ -3348,7 +3350,8 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: Requests and limits of the container.
+                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
+                      as request and limit.'
                     type: object
                     properties:
                       requests:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import TYPE_CHECKING
@@ -25,6 +26,15 @@ def _exposition(figures: dict[str, float]) -> bytes:
     return "\n".join([*lines, ""]).encode()
 
 
+def _listen(host: str, port: int) -> socket.socket:
+    """On both families where every address is meant, and on IPv4 where there is no other."""
+    if host not in {"", "::"}:
+        return socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET)
+    if socket.has_dualstack_ipv6():
+        return socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
+    return socket.create_server(("", port))
+
+
 def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTPServer:
     """Answer `/metrics` on a thread of its own, until the server's `shutdown`.
 
@@ -39,6 +49,8 @@ def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTP
     host, _, port = address.rpartition(":")
 
     class Handler(BaseHTTPRequestHandler):
+        timeout = 5  # One is served at a time: who says nothing must not keep the port.
+
         def do_GET(self) -> None:
             if self.path != "/metrics":
                 self.send_error(404)
@@ -53,6 +65,9 @@ def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTP
         def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - as it is called
             """Says nothing: each scrape would be a line."""
 
-    server = HTTPServer((host.strip("[]"), int(port)), Handler)
+    listener = _listen(host.strip("[]"), int(port))
+    server = HTTPServer(listener.getsockname()[:2], Handler, bind_and_activate=False)
+    server.socket.close()
+    server.socket, server.server_port = listener, listener.getsockname()[1]
     threading.Thread(target=server.serve_forever, name="metrics", daemon=True).start()
     return server

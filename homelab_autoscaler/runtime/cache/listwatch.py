@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 LIST_TIMEOUT = 60.0
 INACTIVITY = 75.0
-"""Seconds of silence on a watch that count as a dead connection: a little over the server's minute of bookmarks."""
+"""Seconds of silence after which a watch is opened anew: a little over the server's minute of bookmarks."""
 
 
 @dataclass(frozen=True, slots=True)

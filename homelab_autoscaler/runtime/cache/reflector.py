@@ -12,7 +12,7 @@ One loop per kind and scope. Resource versions are opaque here: "go on from this
 | a watch or a bookmark shows that the server is behind us (restored from a backup) | back off, list without a version |
 | the list answers 410 or "too large version" | list at once without a version (quorum read) |
 | a watch shorter than a second without an event | back off, list: it is an error, or this would spin |
-| silence beyond the inactivity limit | watch again from the last version |
+| silence beyond the inactivity limit | no fault: watch again from the last version, which asks the server |
 | an item that is no object, or of another kind | counted and skipped |
 
 The file is as long as the table: each row is a branch of one loop.
@@ -199,7 +199,10 @@ class Reflector:
             self._backoff.wait(stop)
 
     def _report(self, error: Exception) -> None:
-        if isinstance(error, ApiError | _ShortWatchError):
+        if isinstance(error, GoneError) and not self._version_unusable:
+            # Without bookmarks the version of a quiet kind grows old: that costs a list, and is nobody's fault.
+            _log.debug("version expired", resource=self.resource.group_resource, error=str(error))
+        elif isinstance(error, ApiError | _ShortWatchError):
             _log.warning("list or watch failed", resource=self.resource.group_resource, error=str(error))
         else:
             _log.error("list or watch broke", resource=self.resource.group_resource, exc_info=error)
@@ -340,7 +343,8 @@ class Reflector:
             # The connection broke in the middle: like an end by the server, unless it was still the list.
             if session.collecting is not None:
                 raise
-            if not stop.is_set():
+            # Not every server sends bookmarks for a quiet kind. If this one is gone, the next watch will say so.
+            if not stop.is_set() and not isinstance(error, StallError):
                 self._report(error)
         finally:
             remove()

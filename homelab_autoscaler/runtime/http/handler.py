@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import io
 import selectors
 import socket
 from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
 import structlog
 
 from homelab_autoscaler.runtime.http.encoding import encode
-from homelab_autoscaler.runtime.http.intake import HeadTooLargeError, Intake
+from homelab_autoscaler.runtime.http.intake import BoundedHandler
 from homelab_autoscaler.runtime.http.messages import Request, Response, plain
 
 if TYPE_CHECKING:
@@ -28,12 +26,8 @@ _SILENCE: Final = 25.0
 """Seconds; proxies tend to cut a connection that has been silent for 30 or 60."""
 
 
-class RouteHandler(BaseHTTPRequestHandler):
+class RouteHandler(BoundedHandler):
     """Answers GET and HEAD from `route` and refuses every other method; `always` are the headers of every answer."""
-
-    protocol_version = "HTTP/1.1"
-    timeout = 10
-    disable_nagle_algorithm = True
 
     def __init__(
         self, route: Route, always: Mapping[str, str], request: socket.socket, peer: tuple[str, int], server: BaseServer
@@ -42,23 +36,7 @@ class RouteHandler(BaseHTTPRequestHandler):
         self._always = {"X-Content-Type-Options": "nosniff", **always}
         super().__init__(request, peer, server)
 
-    def setup(self) -> None:
-        """Read through an Intake."""
-        super().setup()
-        self.rfile.close()
-        self._intake = Intake(self.connection, self.timeout)
-        self.rfile = io.BufferedReader(self._intake)
-
-    def handle_one_request(self) -> None:
-        """One that is too large is a 431; one that is too slow loses its connection."""
-        self._intake.next_request()
-        try:
-            super().handle_one_request()
-        except HeadTooLargeError:
-            self.command, self.request_version = "", self.protocol_version  # Its first line may not have ended.
-            self.send_error(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
-
-    def do_GET(self) -> None:
+    def do_GET(self) -> None:  # noqa: N802 - as http.server calls it
         """Ask the route; a route that raises is a 500."""
         try:
             parts = urlsplit(self.path)
@@ -70,6 +48,11 @@ class RouteHandler(BaseHTTPRequestHandler):
             # No body is read, and it must not be taken for the next request.
             self.close_connection = True
         request = Request(unquote(parts.path), parse_qs(parts.query, keep_blank_values=True), headers)
+        with self.server.occupancy.answering():
+            response = self._answer(request)
+        self._send(response)
+
+    def _answer(self, request: Request) -> Response:
         try:
             response = self._route(request) or plain(HTTPStatus.NOT_FOUND, "not found")
         except Exception:  # noqa: BLE001 - a bug in one route must not leave its reader without an answer
@@ -78,9 +61,9 @@ class RouteHandler(BaseHTTPRequestHandler):
         if response.status == HTTPStatus.OK and isinstance(response.body, bytes):
             status, body, more = encode(request, response.body)
             response = Response(status, response.content_type, body, {**response.headers, **more})
-        self._send(response)
+        return response
 
-    def do_HEAD(self) -> None:
+    def do_HEAD(self) -> None:  # noqa: N802 - as http.server calls it
         """As GET, without the body."""
         self.do_GET()
 
@@ -93,9 +76,6 @@ class RouteHandler(BaseHTTPRequestHandler):
         else:
             self._send(plain(code, HTTPStatus(code).phrase))
 
-    def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - the base class's name
-        """Probes come every few seconds: they are not worth a line."""
-
     def _send(self, response: Response) -> None:
         body = response.body
         if isinstance(body, bytes):
@@ -104,7 +84,7 @@ class RouteHandler(BaseHTTPRequestHandler):
             if body and self.command != "HEAD":
                 self.wfile.write(body)
             return
-        with contextlib.closing(body):
+        with contextlib.closing(body), self.server.occupancy.answering():
             self.close_connection = True
             self._begin(response, {})
             if self.command != "HEAD":

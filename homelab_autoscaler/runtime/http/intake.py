@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import io
 import time
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     import socket
 
     from _typeshed import WriteableBuffer
+
+    from homelab_autoscaler.runtime.http.server import ThreadedServer
 
 LARGEST_HEAD: Final = 32 * 1024
 """Bytes. The standard library takes 6 MB from each connection: thirty of them would fill a manager's memory."""
@@ -20,7 +24,7 @@ class HeadTooLargeError(Exception):
 
 
 class Intake(io.RawIOBase):
-    """The reading side of a connection whose requests have no body.
+    """The reading side of a connection.
 
     Args:
         connection: stays its owner's to close.
@@ -37,6 +41,10 @@ class Intake(io.RawIOBase):
         """Count bytes and time anew."""
         self._left = LARGEST_HEAD
         self._deadline: float | None = None
+
+    def allow(self, count: int) -> None:
+        """The request has a body of so many bytes, and they are wanted."""
+        self._left += count
 
     def readable(self) -> bool:
         """Always."""
@@ -56,3 +64,32 @@ class Intake(io.RawIOBase):
         self._left -= count
         self._deadline = self._deadline or time.monotonic() + self._patience
         return count
+
+
+class BoundedHandler(BaseHTTPRequestHandler):
+    """A connection of a `ThreadedServer` that is read through an `Intake`."""
+
+    server: ThreadedServer
+    protocol_version = "HTTP/1.1"
+    timeout = 10
+    disable_nagle_algorithm = True
+
+    def setup(self) -> None:
+        """Read through an Intake."""
+        super().setup()
+        self.rfile.close()
+        self._intake = Intake(self.connection, self.timeout)
+        self.rfile = io.BufferedReader(self._intake)
+
+    def handle_one_request(self) -> None:
+        """One that is too large is a 431; one that is too slow loses its connection."""
+        self._intake.next_request()
+        try:
+            super().handle_one_request()
+        except HeadTooLargeError:
+            self.requestline = ""
+            self.command, self.request_version = "", self.protocol_version  # Its first line may not have ended.
+            self.send_error(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
+
+    def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - the base class's name
+        """Requests come every few seconds: they are not worth a line."""

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 from homelab_autoscaler.runtime.http.handler import RouteHandler
 from homelab_autoscaler.runtime.http.listen import parse_address
 from homelab_autoscaler.runtime.http.messages import TEXT, Response
-from homelab_autoscaler.runtime.http.server import ThreadedServer
+from homelab_autoscaler.runtime.http.ration import Ration
+from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, ThreadedServer
 
 if TYPE_CHECKING:
     import ssl
@@ -43,7 +44,7 @@ class HttpServer:
         *,
         headers: Mapping[str, str] | None = None,
         tls: Callable[[], ssl.SSLContext] | None = None,
-        max_connections: int | None = None,
+        max_connections: int = MAX_CONNECTIONS,
     ) -> None:
         handler = partial(RouteHandler, first_of(routes), headers or {})
         self._server = ThreadedServer(name, parse_address(address), handler, tls, max_connections)
@@ -87,11 +88,14 @@ def metrics_route(registry: CollectorRegistry) -> Route:
     """`/metrics` in the Prometheus text format."""
     from prometheus_client import CONTENT_TYPE_LATEST, generate_latest  # noqa: PLC0415 - with the first metric
 
+    ration = Ration()
+
     def answer(_: Request) -> Response:
         # A family at a time: all at once would be in memory as lines, as one text and as bytes.
         body = BytesIO()
-        for family in registry.collect():
-            body.write(generate_latest(_Alone(family)))
+        with ration.turn():
+            for family in registry.collect():
+                body.write(generate_latest(_Alone(family)))
         return Response(200, CONTENT_TYPE_LATEST, body.getvalue())
 
     return exact_route("/metrics", answer)

@@ -6,11 +6,14 @@ import contextlib
 import selectors
 import socket
 import threading
+from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from socketserver import BaseServer
 from typing import TYPE_CHECKING, cast
 
 from homelab_autoscaler.runtime.http.listen import listen
+from homelab_autoscaler.runtime.http.lobby import Lobby
+from homelab_autoscaler.runtime.http.occupancy import Occupancy
 
 if TYPE_CHECKING:
     import ssl
@@ -18,6 +21,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime.stop import StopSignal
 
+MAX_CONNECTIONS = 64
 _CONNECTION_TIMEOUT = 30.0
 
 
@@ -31,10 +35,10 @@ class ThreadedServer(HTTPServer):
         address: host and port, see `listen`.
         handler: of one connection.
         tls: gives the context for the next connection, so that certificates can change while it runs.
-        max_connections: one more than these is closed unanswered; None for no limit.
+        max_connections: one more than these takes the place of another, see `Occupancy`.
     """
 
-    request_queue_size = 64
+    request_queue_size = 1024  # Where it overflows, a probe loses a second before it is even seen.
 
     def __init__(
         self,
@@ -42,7 +46,7 @@ class ThreadedServer(HTTPServer):
         address: tuple[str, int],
         handler: Callable[..., BaseHTTPRequestHandler],
         tls: Callable[[], ssl.SSLContext] | None = None,
-        max_connections: int | None = None,
+        max_connections: int = MAX_CONNECTIONS,
     ) -> None:
         # Past the base classes' own socket, which serves one family alone, and their look-up of our own name.
         BaseServer.__init__(self, address, handler)
@@ -52,9 +56,8 @@ class ThreadedServer(HTTPServer):
         self.server_name, self.server_port = address[0], int(self.server_address[1])
         self._name = name
         self._tls = tls
-        self._max_connections = max_connections
-        self._lock = threading.Lock()
-        self._connections: dict[socket.socket, threading.Thread] = {}
+        self._lobby = Lobby()
+        self.occupancy = Occupancy(max_connections)
         for listener in self._listeners:
             # accept() after a readable event may still find nobody: it must not block then.
             listener.setblocking(False)
@@ -80,57 +83,46 @@ class ThreadedServer(HTTPServer):
                     selector.register(listener, selectors.EVENT_READ)
                 selector.register(wakened, selectors.EVENT_READ)
                 while not stop.is_set():
-                    for key, _ in selector.select():
+                    for key, _ in selector.select(0 if self._lobby else None):
                         if key.fileobj is not wakened:
-                            self._accept(cast("socket.socket", key.fileobj))
+                            self._lobby.fill(cast("socket.socket", key.fileobj))
+                    if self._lobby:
+                        self._admit(*self._lobby.take())
         finally:
             remove()
             self._end()
             waker.close()
             wakened.close()
 
-    def _accept(self, listener: socket.socket) -> None:
-        try:
-            connection, address = listener.accept()
-        except OSError:
-            return
-        if self._max_connections is not None and len(self._connections) >= self._max_connections:
-            connection.close()
-            return
+    def _admit(self, connection: socket.socket, address: tuple[str, int]) -> None:
         connection.settimeout(_CONNECTION_TIMEOUT)
         thread = threading.Thread(
             target=self._serve_connection, args=(connection, address), name=f"{self._name}/connection", daemon=True
         )
-        with self._lock:
-            self._connections[connection] = thread
-        thread.start()
+        if self.occupancy.admit(thread, connection, address[0]):
+            thread.start()
+        else:
+            connection.close()
 
     def _serve_connection(self, connection: socket.socket, address: tuple[str, int]) -> None:
         wrapped = connection
         try:
             if self._tls is not None:
-                context = self._tls()
-                with self._lock:
-                    # Wrapping moved the descriptor: only the wrapped socket can be cut from now on.
-                    wrapped = secured = context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
-                    self._connections[wrapped] = self._connections.pop(connection)
+                secure = partial(self._tls().wrap_socket, server_side=True, do_handshake_on_connect=False)
+                wrapped = self.occupancy.wrap(secure)
                 # The handshake is here, not in accept: a silent client must not keep others out.
-                secured.do_handshake()
+                cast("ssl.SSLSocket", wrapped).do_handshake()
             self.finish_request(wrapped, address)
         except (OSError, ValueError):
             pass  # the other side went away or speaks something else, or we are stopping
         finally:
+            self.occupancy.leave()
             self.shutdown_request(wrapped)
-            with self._lock:
-                self._connections.pop(wrapped, None)
 
     def _end(self) -> None:
         for listener in self._listeners:
             listener.close()
-        with self._lock:
-            open_now = dict(self._connections)
-        for connection in open_now:
-            with contextlib.suppress(OSError):
-                socket.socket.shutdown(connection, socket.SHUT_RDWR)
-        for thread in open_now.values():
+        while self._lobby:
+            self._lobby.take()[0].close()
+        for thread in self.occupancy.cut_all():
             thread.join(timeout=1.0)

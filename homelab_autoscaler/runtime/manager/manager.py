@@ -332,7 +332,8 @@ class Manager:
             self.health_server = HttpServer("health", health, [routes["health"]])
             servers.append(self.health_server)
         if metrics is not None:
-            self.metrics_server = HttpServer("metrics", metrics, [routes["metrics"]])
+            # Few: each that is not read from keeps a whole scrape in memory.
+            self.metrics_server = HttpServer("metrics", metrics, [routes["metrics"]], max_connections=16)
             servers.append(self.metrics_server)
         return servers
 

@@ -15,6 +15,8 @@ from homelab_api.meta import JsonObject, KubeObject
 T = TypeVar("T", bound=KubeObject)
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
+_MOST_CAUSES = 100
+"""Beyond these they are only counted: to name one takes far more memory than to send it."""
 _REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
 
 
@@ -55,6 +57,12 @@ class Decision:
     patch: Sequence[JsonObject] = ()
     code: int | None = None
     reason: str | None = None
+
+    @property
+    def text(self) -> str:
+        """Why not, as people are told: the message and its causes."""
+        causes = "; ".join(f"{cause.path}: {cause.message}" for cause in self.causes)
+        return ": ".join(part for part in (self.message, causes) if part)
 
 
 def allow(*warnings: str) -> Decision:
@@ -144,6 +152,8 @@ def _decode(body: JsonObject | None, kind: type[T], what: str) -> T:
     try:
         return kind.from_json(body)
     except ValidationError as error:
+        if error.error_count() > _MOST_CAUSES:
+            raise UnreadableObjectError(f"{kind.resource.kind} has {error.error_count()} unreadable fields") from error
         causes = [FieldCause(field_path(entry["loc"]), entry["msg"]) for entry in error.errors()]
         raise UnreadableObjectError(f"{kind.resource.kind} cannot be read", causes) from error
 
@@ -206,12 +216,10 @@ def write_review(uid: str, decision: Decision) -> bytes:
 
 def _status(decision: Decision) -> JsonObject:
     code = decision.code or (422 if decision.causes else 403)
-    texts = [f"{cause.path}: {cause.message}" for cause in decision.causes]
-    message = ": ".join(part for part in (decision.message, "; ".join(texts)) if part)
     status: JsonObject = {
         "status": "Failure",
         "code": code,
-        "message": message,
+        "message": decision.text,
     }
     reason = decision.reason if decision.reason is not None else _REASONS.get(code, "BadRequest")
     if reason:

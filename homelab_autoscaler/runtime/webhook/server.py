@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from http.server import BaseHTTPRequestHandler
+import io
+import threading
 from typing import TYPE_CHECKING, Protocol
 from urllib.parse import urlsplit
 
 import structlog
 
 from homelab_autoscaler.runtime.http import ThreadedServer, parse_address
+from homelab_autoscaler.runtime.http.intake import BoundedHandler
+from homelab_autoscaler.runtime.http.ration import Ration
+from homelab_autoscaler.runtime.webhook import bulk
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
     Decision,
@@ -27,8 +31,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.metrics import Metrics
     from homelab_autoscaler.runtime.stop import StopSignal
 
-BODY_LIMIT = 7 * 1024 * 1024
-"""Two states of an object of the server's largest size, and some."""
+_LOGGED = 2000
 _log = structlog.get_logger("homelab_autoscaler.runtime.webhook")
 
 
@@ -48,7 +51,7 @@ class WebhookServer:
     """Serves handlers by path. A Runnable for `Manager.add_webhook`.
 
     It serves on every replica, whoever leads. A handler that raises answers 500, so that the configuration's
-    failurePolicy decides.
+    failurePolicy decides. Nobody is asked who they are, so what anybody can make it hold is bounded: see `bulk`.
 
     Args:
         address: see parse_address.
@@ -65,6 +68,8 @@ class WebhookServer:
         self._metrics = metrics
         self._handlers: dict[str, AdmissionHandler] = {}
         self._serving = False
+        self._bulky = Ration()
+        self._bulky_places = threading.Semaphore(16)  # Those that wait must leave connections to the others.
         tls = None if certificates is None else certificates.context
         self._server = ThreadedServer(self.name, parse_address(address), _handler_for(self), tls)
 
@@ -114,12 +119,29 @@ class WebhookServer:
         in_flight.inc()
         status = 500
         try:
-            status, reply = self._decide(path, handler, body)
+            status, reply = self._decide_in_turn(path, handler, body)
         finally:
             in_flight.dec()
             metrics.webhook_latency.labels(path).observe(max(0.0, self._clock.monotonic() - started))
             metrics.webhook_requests.labels(path, str(status)).inc()
         return status, reply
+
+    def _decide_in_turn(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
+        """Bulky reviews are decoded one at a time, and no ordinary one waits for them."""
+        if len(body) <= bulk.SMALL_BODY and sum(map(body.count, b"[{,")) <= bulk.FEW_TOKENS:
+            return self._decide(path, handler, body)
+        if not self._bulky_places.acquire(blocking=False):
+            return 503, b"too many large reviews at once\n"
+        try:
+            with self._bulky.turn():
+                if bulk.tokens(body) <= bulk.TOKEN_LIMIT:
+                    return self._decide(path, handler, body)
+        finally:
+            self._bulky_places.release()
+        # A denial, since an error would let whoever pads an object pass under the failurePolicy Ignore.
+        why = f"the review has more than {bulk.TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
+        _log.info("denied", webhook=path, message=why)
+        return 200, write_review(bulk.leading_uid(body), deny(why))
 
     def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
         try:
@@ -140,25 +162,35 @@ class WebhookServer:
             failed = Decision(allowed=False, message="the webhook handler failed; see the manager's log", code=500)
             return 500, write_review(request.uid, failed)
         if not decision.allowed:
-            log.info("denied", user=request.user, message=decision.message)
+            log.info("denied", user=request.user, message=decision.text[:_LOGGED])
         return 200, write_review(request.uid, decision)
 
 
-def _handler_for(owner: WebhookServer) -> type[BaseHTTPRequestHandler]:
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
+def _handler_for(owner: WebhookServer) -> type[BoundedHandler]:
+    class Handler(BoundedHandler):
         timeout = 30
 
-        def do_POST(self) -> None:
+        def do_POST(self) -> None:  # noqa: N802 - as http.server calls it
             length = self.headers.get("Content-Length", "")
             if not length.isdigit():
                 self._send(411, b"Content-Length is needed\n")
                 return
-            if int(length) > BODY_LIMIT:
+            if int(length) > bulk.BODY_LIMIT:
                 self._send(413, b"the review is too large\n")
                 return
-            status, body = owner.answer(urlsplit(self.path).path, self.rfile.read(int(length)))
-            self._send(status, body)
+            self._send(*self._answer(int(length)))
+            self.server.occupancy.hold(0)  # Not earlier: an answer may repeat its question, and never be read.
+
+        def _answer(self, length: int) -> tuple[int, bytes]:
+            """Bytes count as they come: to announce many takes nothing from anybody."""
+            self._intake.allow(length)
+            body = io.BytesIO()
+            while left := length - body.tell():
+                self.server.occupancy.hold(body.tell())
+                if not body.write(self.rfile.read(min(left, bulk.SMALL_BODY))):
+                    raise ConnectionAbortedError
+            with self.server.occupancy.answering():
+                return owner.answer(urlsplit(self.path).path, body.getvalue())
 
         def _send(self, status: int, body: bytes) -> None:
             if status in {411, 413}:
@@ -168,8 +200,5 @@ def _handler_for(owner: WebhookServer) -> type[BaseHTTPRequestHandler]:
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
-
-        def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - the base class's name
-            """Reviews are counted, denials logged."""
 
     return Handler

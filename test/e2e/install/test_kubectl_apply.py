@@ -13,6 +13,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 DEFAULT = str(ROOT / "config" / "default")
 COMPONENTS = [
     "components/all-namespaces",
+    "components/guaranteed",
     "components/high-availability",
     "components/cert-manager",
     "components/cluster-api",
@@ -63,4 +64,6 @@ def test_each_component_builds_upon_the_default_install(component, tmp_path):
     assert ("--all-namespaces" in arguments) == ("all-namespaces" in component)
     assert ("--webhook-cert-dir=/etc/webhook" in arguments) == ("cert-manager" in component)
     assert ("--cluster-api" in arguments) == ("cluster-api" in component)
+    resources = deployment["spec"]["template"]["spec"]["containers"][0]["resources"]
+    assert (resources["requests"] == resources["limits"]) == ("guaranteed" in component)
     assert (deployment["spec"]["replicas"] == 2) == ("high-availability" in component)

@@ -14,6 +14,7 @@ from homelab_autoscaler.claim.slot_debt import SlotDebt
 from homelab_autoscaler.claim.slot_lock import read_lock
 from homelab_autoscaler.controllers import assemble
 from homelab_autoscaler.lifecycle import scopes
+from homelab_autoscaler.lifecycle.job_pods import JobPods
 from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 from homelab_autoscaler.lifecycle.lock import LockRefusedError
 from homelab_autoscaler.lifecycle.pulse import _Seen
@@ -204,6 +205,7 @@ class Product:
         _remember(patch)
         # What a slot reports is input to nothing, and the search does not keep it: it need not be computed.
         patch.setattr(Reporter, "_phase", lambda reporter, scope: {})
+        patch.setattr(JobPods, "hindrance", lambda pods, job, now: ("", None))
         patch.setattr(Reporter, "_write", _visible(Reporter._write))
         patch.setattr(conditions, "readable", lambda text, limit=0: "")
         patch.setattr(assemble, "ControllerBuilder", _Builder)

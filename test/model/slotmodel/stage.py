@@ -259,6 +259,8 @@ class StageClient:
     def on_answer(self, observer):
         del observer
 
+    on_write = on_answer
+
     def create_json(self, kind, body, namespace, *, dry_run=False):
         if dry_run:
             return None  # stores nothing, and nobody refuses anything here

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.claim.job_identity import ENV_SLOT
-from kube_sandbox.kubelet.runtime import Exit, NotReadyYetError
+from kube_sandbox.kubelet.runtime import Exit, NotReadyYetError, StartError
 from virtual.drivers import DriverRun, order_of
 
 if TYPE_CHECKING:
@@ -26,6 +26,7 @@ class Script:
         code: exit code; None: 0 if the machine acknowledged, else 1.
         hangs: it never ends by itself, and does not hear SIGTERM.
         image_missing: the container never starts.
+        trouble: what the kubelet meets when it prepares the pod, or starts the container.
         says: its termination message; one who speaks hears SIGTERM, and ends with its own code.
         killed_after: of a power driver that runs as it is: how many waits and requests it lives for.
     """
@@ -35,6 +36,7 @@ class Script:
     code: int | None = None
     hangs: bool = False
     image_missing: bool = False
+    trouble: NotReadyYetError | StartError | None = None
     says: str = ""
     killed_after: int | None = None
 
@@ -61,10 +63,14 @@ class ScriptRuntime:
         command, machine = _asked(pod)
         while self.scripts.get((command, machine), Script()).image_missing:
             raise NotReadyYetError("no such image", waiting="ImagePullBackOff")
+        if isinstance(trouble := self.scripts.get((command, machine), Script()).trouble, NotReadyYetError):
+            raise trouble
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> Any:
         del attempt, container
         command, machine = _asked(pod)
+        if isinstance(trouble := self.scripts.get((command, machine), Script()).trouble, StartError):
+            raise trouble
         job = pod["metadata"]["ownerReferences"][0]["name"]
         self.runs.append((command, machine, job))
         order, script = order_of(pod), self.scripts.get((command, machine))

@@ -1,26 +1,34 @@
 """The first questions to a cluster, before a manager starts."""
 
 import threading
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from structlog.testing import CapturingLogger
+from typer.testing import CliRunner
 
 from homelab_api.crd import DEFINITIONS
+from homelab_autoscaler.cli import manager, run_manager
 from homelab_autoscaler.cli.cluster import check_cluster
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.runtime import ClientConfig
+from homelab_autoscaler.runtime.config import IN_POD
 
 
 @pytest.fixture
 def server():
-    """Answers every list with an empty one, or with `server.status`; keeps what was asked for."""
+    """Answers every list with an empty one, or with `server.status` (None: not at all); keeps what was asked for."""
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
         def do_GET(self):
             server.asked.append(urlsplit(self.path))
+            if server.status is None:
+                self.close_connection = True
+                return
             body = b'{"kind": "List", "metadata": {"resourceVersion": "7"}, "items": []}'
             self.send_response(server.status)
             self.send_header("Content-Length", str(len(body)))
@@ -59,3 +67,27 @@ def test_a_refusal_names_the_server_and_ends_the_start(server, status, said):
     with pytest.raises(CommandError, match=said) as failure:
         check_cluster(server.config, "pool")
     assert server.config.host in str(failure.value)
+
+
+@pytest.mark.parametrize(("last", "ends"), [(200, "far enough"), (403, "does not allow it"), ("stop", "")])
+def test_in_its_pod_a_manager_waits_for_the_server_and_says_so(server, monkeypatch, last, ends):
+    server.status, later = None, [503, 429, last]
+
+    def pause(_clock, _seconds, stop):
+        server.status = later.pop(0)
+        if server.status == "stop":
+            stop.set()
+
+    def next_step(*_):
+        raise CommandError("far enough")
+
+    monkeypatch.setattr(run_manager.ServerClock, "sleep", pause)
+    monkeypatch.setattr(run_manager, "SchemaGuard", next_step)
+    monkeypatch.setattr(run_manager, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
+    for changes_the_process in ("manager.configure_logs", "manager.return_large_blocks", "run_manager.stop_on_signals"):
+        monkeypatch.setattr(f"homelab_autoscaler.cli.{changes_the_process}", lambda *_: None)
+    monkeypatch.setattr("homelab_autoscaler.cli.first_contact.log", log := CapturingLogger())
+    ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address=", "--grpc-address="])
+    assert bool(ended.exit_code) == bool(ends)
+    assert ends in f"{ended.output}{ended.exception}"
+    assert [server.config.host in call.kwargs["why"] for call in log.calls] == [True] * 3

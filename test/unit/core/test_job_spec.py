@@ -3,7 +3,7 @@ import pytest
 from homelab_api import names
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job, shutdown_job_name, startup_job_name
-from homelab_autoscaler.lifecycle.power_command import PowerCommand
+from homelab_autoscaler.lifecycle.power_command import PowerCommand, ask_command
 
 POD = MinimalPodSpec.model_validate(
     {
@@ -29,6 +29,18 @@ def test_a_lifecycle_job_starts_suspended_runs_once_and_has_an_end(make):
     pod = spec["template"]["spec"]
     assert pod["restartPolicy"] == "Never"
     assert pod["terminationGracePeriodSeconds"] == 1
+
+
+def test_a_container_asks_for_the_memory_that_it_may_use_unless_its_slot_knows_better(make):
+    def resources(command):
+        job = build_job("j", "startup", make.slot(), None, command, JobOptions(), [])
+        return job["spec"]["template"]["spec"]["containers"][0]["resources"]
+
+    driven = make.slot(spec={"power": {"redfish": {"address": "https://bmc.example", "secretName": "bmc"}}})
+    for command, memory in ((PowerCommand(POD), "256Mi"), (ask_command(driven, "ours"), "128Mi")):
+        assert resources(command) == {"requests": {"cpu": "10m", "memory": memory}, "limits": {"memory": memory}}
+    own = {"requests": {"memory": "1Gi"}}
+    assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
 
 
 def test_its_pod_is_restricted_and_carries_no_token(make):

@@ -108,10 +108,12 @@ def test_a_reader_that_falls_behind_is_told_to_load_anew_and_holds_nobody_up(cou
 def test_connections_are_capped(site, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", PATIENCE)
     with contextlib.ExitStack() as stack:
-        for _ in range(MAX_CONNECTIONS):
-            stack.enter_context(opened(site.port, "/"))
-        with pytest.raises(ConnectionError):
-            asked(site.port, "/")
+        address = ("127.0.0.1", site.port)
+        first, *_ = [
+            stack.enter_context(socket.create_connection(address, PATIENCE / 2)) for _ in range(MAX_CONNECTIONS)
+        ]
+        asked(site.port, "/")
+        assert first.recv(1) == b""
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import threading
 
 import pytest
 
+from homelab_autoscaler.reclaim.agent.metrics import serve_metrics
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.http import HttpServer, Response, listen, shown
 
@@ -134,6 +135,13 @@ def test_probes_and_metrics_answer_at_every_loopback_address(address):
         stop.set()
         thread.join(10)
     assert answers == dict.fromkeys(LOOPBACKS, b"/healthz")
+
+
+def test_the_agents_metrics_are_served_on_every_family_too():
+    with serve_metrics(":0", dict) as server:
+        answering = reached(server.server_port)
+        server.shutdown()
+    assert answering == LOOPBACKS
 
 
 def test_an_address_is_shown_as_a_url_needs_it():

@@ -5,6 +5,7 @@ import threading
 
 import pytest
 import structlog
+from structlog.testing import CapturingLogger
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
@@ -586,3 +587,18 @@ def test_a_bug_in_the_sink_is_an_error_and_not_the_end(world):
     assert isinstance(w.errors[0], KeyError)
     assert not isinstance(w.errors[0], ApiError)
     assert set(w.sink.objects) == {"n1"}
+
+
+def test_a_quiet_kind_is_no_fault_but_a_server_that_does_not_answer_then_is(world, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.runtime.cache.reflector._log", log := CapturingLogger())
+    w = world().start()
+    for answer in (GoneError("too old", status=410), TransportError("no route")):
+        w.watching().source.add(node(name := f"n{answer.status}"))
+        eventually(lambda name=name: name in w.sink.objects)
+        w.clock.step(75)
+        w.source.watch_errors.append(answer)
+        w.source.cut(StallError("silent"))
+        w.backoff()
+    (warned,) = [call for call in log.calls if call.method_name != "debug"]
+    assert "no route" in warned.kwargs["error"]
+    assert not any(isinstance(error, StallError) for error in w.errors)

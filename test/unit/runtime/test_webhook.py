@@ -11,6 +11,7 @@ from http.client import HTTPSConnection
 
 import pytest
 import structlog
+from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
@@ -124,6 +125,14 @@ def test_a_denial_names_its_fields_to_people_and_to_programs(server):
     assert response["status"]["details"]["causes"] == [
         {"reason": "FieldValueInvalid", "field": "spec.group", "message": cause.message}
     ]
+
+
+def test_the_log_says_of_a_denial_what_its_user_is_told(server, monkeypatch):
+    logged = LogCapture()
+    log = structlog.wrap_logger(None, [logged], structlog.BoundLogger)
+    monkeypatch.setattr("homelab_autoscaler.runtime.webhook.server._log", log)
+    post(server(check=lambda request: deny("", FieldCause("spec.group", "is taken"))), "/check", review())
+    assert [(line["event"], line["message"]) for line in logged.entries] == [("denied", "spec.group: is taken")]
 
 
 def test_a_denial_without_a_field_is_forbidden(server):

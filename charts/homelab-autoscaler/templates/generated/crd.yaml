@@ -3412,7 +3412,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container.'
+                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
                       properties:
                         limits:
                           additionalProperties:
@@ -3686,7 +3686,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container.'
+                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
                       properties:
                         limits:
                           additionalProperties:
@@ -3960,7 +3960,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container.'
+                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
                       properties:
                         limits:
                           additionalProperties:

@@ -1,0 +1,90 @@
+"""What Kubernetes knows of a Job's pod that does not start, or fails, is said wherever a person looks."""
+
+import pytest
+from virtual.rest import commands_of_jobs
+
+from homelab_api.core import CoreNode
+from homelab_autoscaler.facts.explanation import explained
+from homelab_autoscaler.lifecycle.pulse import KubeletPulse
+from homelab_autoscaler.lifecycle.scopes import LiveScopes
+from homelab_autoscaler.lifecycle.which_machine import Machines
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.settings import Settings
+from kube_sandbox.kubelet.runtime import NotReadyYetError, StartError
+
+pytestmark = pytest.mark.faults
+
+
+def begin(cluster, command, **script):
+    cluster.machine()
+    cluster.script(command, "m", **script)
+    claim = cluster.claim() if command == "on" else cluster.ready()
+    if command == "off":
+        cluster.unclaim(claim)
+    kind = "startup" if command == "on" else "shutdown"
+    cluster.until("it has a pod", lambda: any(kind in pod.name for pod in cluster.pods()))
+    return claim
+
+
+def explanation(cluster):
+    pulse = KubeletPulse(cluster.client, cluster.clock, 40)
+    scope = LiveScopes(cluster.client, pulse, cluster.clock, 60, Machines.listed([], [])).read("lab", "m")
+    return "\n".join(line.text for line in explained(scope, Settings()))
+
+
+def silent_about(words, cluster, claim):
+    places = {
+        "claim": cluster.fresh(claim).status,
+        "slot": cluster.slot().status,
+        "explain": explanation(cluster),
+        "event": [entry.message for entry in cluster.said],
+    }
+    return [place for place, said in places.items() if words not in str(said)]
+
+
+@pytest.mark.parametrize(
+    ("command", "waiting", "reason"),
+    [
+        ("on", "ImagePullBackOff", "ImagePullBackOff"),
+        ("on", "CreateContainerConfigError", "CreateContainerConfigError"),
+        ("on", "ContainerCreating", "FailedMount"),
+        ("off", "CreateContainerError", "CreateContainerError"),
+    ],
+)
+def test_the_reason_is_said_at_once_and_the_verdict_comes_with_the_end(cluster, command, waiting, reason):
+    claim = begin(cluster, command, trouble=NotReadyYetError("it is not there", waiting=waiting))
+    words = f"{reason}: it is not there"
+    cluster.run(8)
+    assert silent_about(words, cluster, claim) == []
+    assert "): cannot start" in explanation(cluster)
+
+    since = cluster.plane.server.store.revision
+    cluster.run(100)
+    assert cluster.fresh(claim).live
+    assert not [one for one in cluster.writes(since) if one.name in {"m", claim.name} and one.subresource == "status"]
+
+    cluster.until("the end", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=300, step=5)
+    assert words in cluster.condition(cluster.slot(), "JobFailed").message
+    assert command not in commands_of_jobs(cluster)
+
+
+@pytest.mark.parametrize("command", ["on", "off"])
+def test_a_wrong_command_is_told_in_the_words_of_the_runtime(cluster, command):
+    claim = begin(cluster, command, trouble=StartError("ipmitol: no such program"))
+    cluster.run(8)
+    assert silent_about("StartError (exit code 128): ipmitol: no such program", cluster, claim) == []
+    cluster.script(command, "m")
+    cluster.until("it is off", lambda: not any(one.committed for one in cluster.claims()), step=5)
+    cluster.ready()
+    assert cluster.condition(cluster.slot(), "JobFailed") is None
+
+
+def test_a_pod_that_no_node_takes_says_so_until_one_does(cluster):
+    cluster.machine()
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
+    claim = cluster.claim()
+    cluster.run(10)
+    assert silent_about("Unschedulable: 0/", cluster, claim) == []
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert not any(cluster.condition(one, "Waiting") for one in (cluster.slot(), cluster.fresh(claim)))
