@@ -29,6 +29,8 @@ class Reporter:
     """Writes Node.status of slots, except lastClaim."""
 
     def __init__(self, client: Client, settings: Settings, metering: Metering, writes: SlotWrites) -> None:
+        client.obey(writes.asks)
+        client.on_answer(writes.answered)
         client.on_write(writes.heard)
         self._writes = writes
         self._metering = metering

@@ -17,8 +17,8 @@ from homelab_autoscaler.runtime.cache import is_older
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_autoscaler.runtime import Clock
-    from homelab_autoscaler.runtime.client import Write
+    from homelab_autoscaler.runtime import ApiError, Clock
+    from homelab_autoscaler.runtime.client.told import Asked, Write
 
 _SLOTS: Final = 256
 _BELIEVED: Final = 5.0
@@ -33,6 +33,19 @@ class SlotWrites:
         self._lock = threading.Lock()
         self._last: dict[str, tuple[str, float]] = {}
         self._under_way: set[tuple[str, str]] = set()
+        self._patching: dict[int, tuple[tuple[str, str], float]] = {}
+
+    def asks(self, asked: Asked) -> None:
+        """For `Client.obey`: a lock that is being written is about to replace the slot's version, too."""
+        if asked.kind is Node and asked.verb == "patch":
+            with self._lock:
+                until = self._clock.monotonic() + _BELIEVED
+                self._patching[threading.get_ident()] = ((asked.namespace, asked.name), until)
+
+    def answered(self, _asked: Asked, _error: ApiError | None) -> None:
+        """For `Client.on_answer`."""
+        with self._lock:
+            self._patching.pop(threading.get_ident(), None)
 
     def heard(self, write: Write) -> None:
         """For `Client.on_write`."""
@@ -55,7 +68,12 @@ class SlotWrites:
         key = (slot.uid, version)
         with self._lock:
             written, until = self._last.get(slot.uid, (version, 0.0))
-            if key in self._under_way or (is_older(version, written) and self._clock.monotonic() < until):
+            now, own = self._clock.monotonic(), threading.get_ident()
+            patched = any(
+                thread != own and place == (slot.namespace, slot.name) and now < end
+                for thread, (place, end) in self._patching.items()
+            )
+            if patched or key in self._under_way or (is_older(version, written) and now < until):
                 raise ConflictError(f"slot {slot.name} was written since it was read", status=409)
             self._under_way.add(key)
         try:

@@ -259,7 +259,7 @@ class StageClient:
     def on_answer(self, observer):
         del observer
 
-    on_write = on_answer
+    obey = on_write = on_answer
 
     def create_json(self, kind, body, namespace, *, dry_run=False):
         if dry_run:

@@ -1,11 +1,13 @@
 """Which reports of a slot are held back, since the server would refuse them."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
 from homelab_autoscaler.runtime import ConflictError
-from homelab_autoscaler.runtime.client import Write
+from homelab_autoscaler.runtime.client.told import Asked, Write
 from homelab_autoscaler.runtime.testing import FakeClock
 
 
@@ -33,4 +35,14 @@ def test_a_server_whose_versions_went_back_is_soon_written_to_again(make):
     writes.heard(Write(Node, slot.namespace, slot.name, slot.uid, "900"))
     assert not sent(writes, slot)
     clock.step(5)
+    assert sent(writes, slot)
+
+
+def test_no_report_is_sent_while_another_thread_patches_the_slot(make):
+    writes, slot = SlotWrites(FakeClock()), make.slot()
+    asked = Asked("patch", Node, slot.namespace, slot.name)
+    with ThreadPoolExecutor(1) as other:
+        other.submit(writes.asks, asked).result()
+        assert not sent(writes, slot)
+        other.submit(writes.answered, asked, None).result()
     assert sent(writes, slot)
