@@ -149,7 +149,6 @@ PERMITTED_CONDITIONS = {
     ("controllers/claim.py", "NO_DEADLINE"): "the same",
     ("claim/recorder.py", "kind"): "the same, for what a counted shutdown ends",
     ("claim/recorder.py", "MACHINE_COMMITTED"): "the same, for a boot of which nothing ever ran",
-    ("phase/stretch.py", "POWER_UNKNOWN"): "the same; and since when: an older shutdown is no answer",
     ("controllers/claim.py", "JOB_LOST"): "texts only",
     ("controllers/claim.py", "LOCKED"): "the reason of an end: whether a lock took the time that the boot needed",
     ("lifecycle/boot.py", "JOB_LOST"): "said once, and its time stays the one when the Job was first missed",
