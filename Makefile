@@ -114,6 +114,19 @@ $(NEWEST)/.installed: $(STAMP)
 test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest Python that is supported (needs micromamba)
 	@$(NEWEST)/bin/python -m pytest test/unit
 
+.PHONY: test-cluster
+test-cluster: $(STAMP) ## The life of an installation, on the sandbox or on a cluster of yours (docs/e2e.md; ARGS go to pytest)
+	@$(BIN)/python -m pytest -v --tb=short -m cluster -p no:randomly test/e2e/cluster $(ARGS)
+
+KIND_ENV := $(abspath $(VENV))/kind
+
+.PHONY: e2e
+e2e: $(STAMP) ## The same with the image on kind (needs Docker or Podman, else "Error 69"; and kind or micromamba)
+	@$(BIN)/python hack/kind/run.py --check $(ENGINE:%=--engine=%) $(ARGS)
+	@command -v "$${KIND:-kind}" >/dev/null || test -x $(KIND_ENV)/bin/kind || \
+		$(CONDA) $(KIND_ENV) --no-deps kubernetes-kind=0.31.0
+	@PATH="$$PATH:$(KIND_ENV)/bin" $(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
+
 .PHONY: lint
 lint: $(STAMP) ## ruff (format and rules), mypy strict, layer contracts
 	@$(BIN)/ruff format --check .
@@ -157,4 +170,4 @@ lock: ## Write requirements/*.lock anew from the three pyproject.toml (needs uv)
 
 .PHONY: help
 help: ## Show this list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk 'BEGIN {FS = ":.*## "}; {printf "  \033[36m%-12s\033[0m %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk 'BEGIN {FS = ":.*## "}; {printf "  \033[36m%-12s\033[0m %s\n", $$1, $$2}'

@@ -99,6 +99,7 @@ nav:
       - change-one-thing.md
       - runtime.md
       - testing.md
+      - e2e.md
       - faults.md
       - field-reports.md
       - sandbox.md

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from kube_sandbox import objects, resources
 from kube_sandbox.client import unless_gone
-from kube_sandbox.kubelet.runtime import ContainerRun, StartError
+from kube_sandbox.kubelet.runtime import ContainerRun, NotReadyYetError, StartError
 from kube_sandbox.podrunner.environment import PathMap, container_environment, expand
 from kube_sandbox.podrunner.process import ProcessRun, start_process
 from kube_sandbox.podrunner.volumes import make_volumes, mount
@@ -26,6 +26,13 @@ if TYPE_CHECKING:
 
 _LAST_WORDS = "/dev/termination-log"
 _KINDS = {"Secret": resources.SECRETS, "ConfigMap": resources.CONFIG_MAPS}
+
+
+def _pull(image: str) -> None:
+    """No image is needed, so every one is there, but for those of a host that cannot exist (RFC 2606)."""
+    host, slash, _ = image.partition("/")
+    if slash and host.partition(":")[0].endswith(".invalid"):
+        raise NotReadyYetError(f'failed to pull image "{image}": no such host', event="Failed", waiting="ErrImagePull")
 
 
 class ProcessRuntime:
@@ -68,6 +75,7 @@ class ProcessRuntime:
             await make_volumes(pod, directory / "volumes", lambda kind, name: self._lookup(pod, kind, name))
         spec = objects.spec(pod)
         for container in (*(spec.get("initContainers") or []), *spec["containers"]):
+            _pull(container.get("image", ""))
             await self._container_environment(pod, container, directory)
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> ContainerRun:

@@ -156,7 +156,7 @@ def power_commands(place: Place, zone: tzinfo = UTC) -> RenderableType:
     ledger = commands(fetch(f"{place.bmc}/ledger"))
     return Group(
         Text.assemble(("Power commands", "bold"), (f"  {len(ledger)}, as the machines received them", "dim")),
-        _commands_table(ledger, zone),
+        commands_table(ledger, zone),
     )
 
 
@@ -182,7 +182,8 @@ def timeline(slots: Sequence[Node]) -> Table:
     return table
 
 
-def _commands_table(ledger: Sequence[Command], zone: tzinfo) -> Table:
+def commands_table(ledger: Sequence[Command], zone: tzinfo) -> Table:
+    """A row per command, with its time by the clocks of that zone."""
     table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
     for title in ("TIME", "MACHINE", "COMMAND", "SENT BY", "RESULT"):
         table.add_column(title, no_wrap=title != "SENT BY")

@@ -11,23 +11,44 @@ password is taken.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from aiohttp import web
 
 from homelab_simulation.machines.spec import Power
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Sequence
 
     from homelab_api.meta import JsonObject
-    from homelab_simulation.machines.machine import Machine
+    from homelab_simulation.machines.machine import CommandResult
 
 _ROOT: Final = "/redfish/v1/Systems"
 _ACTION: Final = "Actions/ComputerSystem.Reset"
 _COMMANDS: Final = {"On": "on", "GracefulShutdown": "off", "ForceOff": "off"}
 _STATES: Final = {Power.OFF: "Off", Power.STOPPING: "PoweringOff"}
 _SENDER: Final = re.compile(r"\(([^()]+)\)")
+
+
+class System(Protocol):
+    """What the service needs of a machine; see Machine."""
+
+    @property
+    def name(self) -> str:
+        """Its Id."""
+
+    @property
+    def power(self) -> Power:
+        """Where it is."""
+
+    def command(self, command: str, sender: str) -> CommandResult:
+        """Take `on` or `off`."""
+
+    async def answer_pause(self) -> None:
+        """Wait as long as an answer takes."""
+
+    def cut_power(self) -> None:
+        """Go off at once."""
 
 
 class RedfishFace:
@@ -41,8 +62,8 @@ class RedfishFace:
 
     def __init__(
         self,
-        machines: Callable[[], list[Machine]],
-        find: Callable[[web.Request], Machine],
+        machines: Callable[[], Sequence[System]],
+        find: Callable[[web.Request], System],
         body: Callable[[web.Request], Awaitable[JsonObject]],
     ) -> None:
         self._machines = machines

@@ -1,0 +1,152 @@
+"""A power endpoint (docs/e2e.md) whose machines are containers. Prints its URL when it listens; ends with SIGTERM.
+
+Whoever reaches it can start and stop the containers that it was given, and no others.
+"""
+
+import argparse
+import json
+import socket
+import subprocess
+import sys
+from datetime import UTC, datetime
+
+from aiohttp import web
+
+from homelab_simulation.machines.ledger import PowerLedger
+from homelab_simulation.machines.machine import CommandResult
+from homelab_simulation.machines.redfish import RedfishFace
+from homelab_simulation.machines.spec import Power
+from kube_sandbox.listening import authority
+
+# An engine kills after ten seconds unless it is told otherwise: too few for a node's systemd.
+STOP_SECONDS = 60
+
+
+class Container:
+    """A node of kind as a machine. The engine is asked each time: only it knows the truth."""
+
+    def __init__(self, engine: str, name: str, ledger: PowerLedger) -> None:
+        self.name = name
+        self._engine = engine
+        self._ledger = ledger
+        self._stop: subprocess.Popen[bytes] | None = None
+
+    def _ask(self, *arguments: str) -> str:
+        command = [self._engine, *arguments, self.name]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=STOP_SECONDS, check=False)
+        if done.returncode:
+            raise web.HTTPBadGateway(text=f"{' '.join(command)}: {done.stderr.strip()}")
+        return done.stdout.strip()
+
+    @property
+    def power(self) -> Power:
+        """Where it is. Raises HTTPBadGateway when the engine does not say."""
+        if self._stop is not None and self._stop.poll() is None:
+            return Power.STOPPING
+        return Power.UP if self._ask("inspect", "--format={{.State.Running}}") == "true" else Power.OFF
+
+    def command(self, command: str, sender: str) -> CommandResult:
+        """Carry out `on` or `off`; the ledger gets it whatever comes of it."""
+        result = "refused"
+        try:
+            result = self._switch(on=command == "on")
+        finally:
+            self._ledger.write(self.name, command, sender, result)
+        return CommandResult(result, acknowledged=result != "refused")
+
+    def _switch(self, *, on: bool) -> str:
+        match on, self.power:
+            case True, Power.OFF:
+                self._ask("start")
+            case True, Power.STOPPING:
+                return "refused"  # The engine would say yes to a container that still runs, and stop it all the same.
+            case False, Power.UP:
+                # Not waited for: a driver gives a BMC seconds to answer.
+                stop = [self._engine, "stop", "-t", str(STOP_SECONDS), self.name]
+                self._stop = subprocess.Popen(stop, stdout=subprocess.DEVNULL)
+            case _:
+                return "unchanged"
+        return "accepted"
+
+    async def answer_pause(self) -> None:
+        """It answers at once."""
+
+    def cut_power(self) -> None:
+        """Everything in it ends at once."""
+        if self.power is not Power.OFF:
+            self._ask("kill")
+
+    def to_json(self) -> dict[str, object]:
+        """As served; kind names a node like its container."""
+        return {"name": self.name, "node": self.name, "on": self.power is not Power.OFF}
+
+
+class Endpoint:
+    """Serves containers."""
+
+    def __init__(self, engine: str, names: list[str]) -> None:
+        self._ledger = PowerLedger(lambda: datetime.now(UTC))
+        self._machines = {name: Container(engine, name, self._ledger) for name in names}
+        self.app = web.Application()
+        self.app.router.add_get("/machines", self._list)
+        self.app.router.add_get("/machines/{name}", self._show)
+        self.app.router.add_post("/machines/{name}/power", self._power)
+        self.app.router.add_post("/machines/{name}/events", self._event)
+        self.app.router.add_get("/ledger", self._entries)
+        RedfishFace(lambda: list(self._machines.values()), self._machine, _body).add_to(self.app)
+
+    def _machine(self, request: web.Request) -> Container:
+        name = request.match_info["name"]
+        if name not in self._machines:
+            raise web.HTTPNotFound(text=f'no machine "{name}": there is {", ".join(self._machines)}')
+        return self._machines[name]
+
+    async def _list(self, _request: web.Request) -> web.Response:
+        return web.json_response({"machines": [machine.to_json() for machine in self._machines.values()]})
+
+    async def _show(self, request: web.Request) -> web.Response:
+        return web.json_response(self._machine(request).to_json())
+
+    async def _power(self, request: web.Request) -> web.Response:
+        machine, body = self._machine(request), await _body(request)
+        if body.get("command") not in ("on", "off") or not body.get("sender"):
+            raise web.HTTPBadRequest(text=f'{json.dumps(body)}: send {{"command": "on" or "off", "sender": "<who>"}}')
+        answer = machine.command(body["command"], str(body["sender"]))
+        return web.json_response({"result": answer.result}, status=200 if answer.acknowledged else 502)
+
+    async def _event(self, request: web.Request) -> web.Response:
+        machine, body = self._machine(request), await _body(request)
+        if body.get("event") != "cut":
+            raise web.HTTPBadRequest(text=f'{json.dumps(body)}: send {{"event": "cut"}}')
+        machine.cut_power()
+        return web.json_response(machine.to_json())
+
+    async def _entries(self, _request: web.Request) -> web.Response:
+        return web.Response(text="".join(json.dumps(entry.to_json()) + "\n" for entry in self._ledger.entries()))
+
+
+async def _body(request: web.Request) -> dict:
+    try:
+        return dict(await request.json())
+    except (ValueError, TypeError):
+        raise web.HTTPBadRequest(text="the body must be a JSON object") from None
+
+
+def main() -> None:
+    """Serve."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--engine", default="docker", help="program that knows start, stop, kill and inspect")
+    parser.add_argument("--address", default="127.0.0.1", help="IPv4 address to listen on")
+    parser.add_argument("--port", type=int, default=0, help="by default a free one")
+    parser.add_argument("machines", nargs="+", help="names of the containers, which are those of their nodes")
+    options = parser.parse_args()
+    try:
+        listener = socket.create_server((options.address, options.port))
+    except (OSError, OverflowError) as error:
+        sys.exit(f"--address {options.address} --port {options.port}: {error}; name an address of this computer")
+    print(f"http://{authority(listener)}", flush=True)
+    web.run_app(Endpoint(options.engine, options.machines).app, sock=listener, print=None)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,126 @@
+"""hack/kind as processes. No container runs: a script plays engine, kind and make, and a container is a file."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+from grounds.ground import Ground
+from grounds.power import PowerEndpoint
+from grounds.web import RefusedError, ask
+from installed.world import ROOT
+
+from kube_sandbox.testing.waiting import eventually
+
+pytestmark = pytest.mark.e2e
+
+KIND = ROOT / "hack" / "kind"
+STAND_IN = """#!/bin/sh
+cd "${0%/*}"
+call="${0##*/} $*"
+echo "$call" >>calls
+for last; do :; done
+case "$call" in
+  $FAILS) echo "it does not work" >&2; exit 1;;
+  "docker inspect "*Gateway*) echo 127.0.0.1;;
+  "docker inspect "*) cat "$last";;
+  "docker start "*) echo true >"$last";;
+  "docker kill "*) echo false >"$last";;
+  "docker stop -t 60 "*) read _ <halt; echo false >"$last";;
+  "kind create "*) echo homelab-e2e >clusters;;
+  "kind delete "*) : >clusters;;
+  "kind get clusters") cat clusters;;
+  "kind get nodes "*) echo two homelab-e2e-control-plane one;;
+  "make test-cluster "*) env -0 >environment;;
+esac
+"""
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    for name in ("docker", "podman", "kind", "make"):
+        (tmp_path / name).write_text(STAND_IN)
+        (tmp_path / name).chmod(0o755)
+    for name, text in {"one": "true", "two": "true", "clusters": ""}.items():
+        (tmp_path / name).write_text(text)
+    os.mkfifo(tmp_path / "halt")
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    for name in [name for name in os.environ if name.startswith(("KIND", "E2E_"))]:
+        monkeypatch.delenv(name)
+    return tmp_path
+
+
+def run(host, *arguments, fails=""):
+    command = [sys.executable, KIND / "run.py", f"--folder={host}", *arguments]
+    return subprocess.run(command, env=os.environ | {"FAILS": fails}, capture_output=True, text=True, check=False)
+
+
+def test_without_an_engine_one_line_says_so_and_the_code_is_its_own(host):
+    done = run(host, fails="* info")
+
+    assert (done.returncode, done.stdout) == (69, "")
+    assert done.stderr == "e2e: NOT RUN: no container engine answers; start docker or podman\n"
+
+
+@pytest.mark.parametrize(("fails", "code"), [("", 0), ("make test-cluster *", 1)])
+def test_the_stories_get_a_ground_of_which_nothing_is_left_however_they_end(host, fails, code):
+    done = run(host, "-k", "drain or cut", fails=fails)
+
+    assert done.returncode == code, done.stderr
+    calls = (host / "calls").read_text()
+    assert "make test-cluster ARGS=-k 'drain or cut'" in calls
+    assert ("kind export logs" in calls, (host / "clusters").read_text()) == (bool(code), "")
+    if not code:
+        ground = Ground.of(dict(entry.partition("=")[::2] for entry in (host / "environment").read_text().split("\0")))
+        assert ground.kubeconfig == str(host / "kubeconfig")
+        assert f"make image IMAGE={ground.image} " in calls
+        assert f"image.tar {ground.image}\nkind load" in calls
+
+
+def test_a_cluster_that_was_there_is_left_alone(host):
+    (host / "clusters").write_text("homelab-e2e")
+
+    done = run(host)
+
+    assert (done.returncode, (host / "clusters").read_text()) == (1, "homelab-e2e")
+    assert "KIND_CLUSTER" in done.stderr
+
+
+@pytest.fixture
+def url(host):
+    command = [sys.executable, KIND / "power_endpoint.py", "one", "two"]
+    environment = os.environ | {"FAILS": "docker start two"}
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
+        yield process.stdout.readline().strip()
+        process.terminate()
+
+
+def test_the_endpoint_switches_its_containers_and_no_others(host, url):
+    power, system = PowerEndpoint(url), f"{url}/redfish/v1/Systems/one"
+    assert power.nodes() == {"one": "one", "two": "two"}
+
+    power.switch("one", "off")
+    with (host / "halt").open("w"):  # The container takes until this is closed.
+        assert (power.is_on("one"), ask("GET", system).json()["PowerState"]) == (True, "PoweringOff")
+        with pytest.raises(RefusedError, match="502"):
+            power.switch("one", "on")
+    eventually(lambda: not power.is_on("one"), "it is off")
+    ask("POST", f"{system}/Actions/ComputerSystem.Reset", {"ResetType": "On"})
+    power.switch("one", "on")
+    power.cut("two")
+    for machine, command, said in (
+        ("two", "on", "502 docker start two: it does not work"),
+        ("one", "dance", '400 .*"on" or "off"'),
+        ("homelab-e2e-control-plane", "off", "404 .*there is one, two"),
+    ):
+        with pytest.raises(RefusedError, match=said):
+            power.switch(machine, command)
+
+    assert (power.is_on("one"), power.is_on("two")) == (True, False)
+    assert [f"{entry.machine} {entry.command} {entry.result}" for entry in power.ledger()] == [
+        "one off accepted",
+        "one on refused",
+        "one on accepted",
+        "one on unchanged",
+        "two on refused",
+    ]

@@ -1,0 +1,238 @@
+"""The life of an installation, on whichever ground. In this order the stories have least to wait for."""
+
+import pytest
+from grounds.machines import GROUP, switch_by_hand
+from grounds.overlay import AUTOSCALER
+from grounds.pool import CLAIMS, JOBS, SLOTS
+from grounds.product import DEFINITIONS
+from installed.claims import claim_body
+
+from homelab_api import names
+from homelab_api.revision import SCHEMA
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from kube_sandbox.objects import condition_is, uid
+
+# Every wait has the ground's patience as its limit, and says what it waited for.
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(0)]
+
+IN_POOLS = f"--namespace={POOLS_NAMESPACE}"
+
+
+def test_an_install_leads_away_from_the_machines_and_switches_nothing(undeclared, product, cluster, machines):
+    product.uninstall()
+    switch_by_hand(*machines, on=True)
+
+    product.install()
+
+    pod = cluster.until("a manager leads", product.leader)
+    cluster.kubectl("apply", "-f", "-", stdin=product.manifests)
+    assert uid(cluster.until("it still leads", product.leader)) == uid(pod)
+    assert not cluster.items(JOBS)
+    for machine in machines:
+        assert pod["spec"]["nodeName"] != machine.node_name
+        assert machine.is_on()
+        assert undeclared.commands(machine) == []
+
+
+def test_running_machines_are_adopted_and_stay_on_until_they_are_given_back(undeclared, product, machines):
+    pool = undeclared
+    product.install()
+    switch_by_hand(*machines, on=True)
+
+    pool.declare_group(adoptRunningMachines=True)
+    for machine in machines:
+        pool.declare(machine)
+
+    for machine in machines:
+        assert pool.until_ready(machine)["spec"]["call"] == "Adopt"
+        assert pool.commands(machine) == []
+        pool.unclaim(machine)
+    for machine in machines:
+        pool.until_off(machine)
+        assert pool.commands(machine) == ["off"]
+
+
+def test_declared_machines_stay_off_and_a_second_slot_for_one_is_refused(pool, cluster, machines):
+    for machine in machines:
+        pool.declare(machine)
+
+    twin = pool.slot_body(machines[0])
+    twin["metadata"]["name"] += "-twin"
+    assert machines[0].node_name in cluster.until("admission refuses", lambda: pool.refusal(SLOTS, twin))
+    cluster.until("the slots say off", lambda: {pool.phase(machine) for machine in machines} == {"off"})
+    for machine in machines:
+        assert (machine.is_on(), pool.claims(machine), pool.commands(machine)) == (False, [], [])
+
+
+def test_pods_scale_the_pool_up_from_nothing_and_down_again(request, pool, product, workload, machines):
+    for machine in machines:
+        pool.declare(machine)
+    request.addfinalizer(lambda: product.scale(AUTOSCALER, 0))
+    product.scale(AUTOSCALER, 1)
+
+    workload.scale(2)
+    for machine in machines:
+        assert pool.until_ready(machine)["spec"]["call"] == "IncreaseSize"
+
+    workload.scale(0)
+    for machine in machines:
+        pool.until_off(machine)
+        assert pool.commands(machine) == ["on", "off"]
+
+
+def test_a_manual_claim_has_a_driver_switch_its_machine_and_no_other(pool, product, machines):
+    machine, other = machines
+    pool.declare(machine, driver=True)
+    pool.declare(other, driver=True)
+
+    product.command("claim", machine.name, IN_POOLS)
+    assert pool.until_ready(machine)["spec"]["call"] == "Manual"
+    assert machine.node()["metadata"]["labels"][names.LABEL_GROUP] == GROUP
+
+    product.command("unclaim", machine.name, IN_POOLS)
+    pool.until_off(machine)
+    assert (pool.commands(machine), pool.commands(other)) == (["on", "off"], [])
+
+
+def test_a_failing_boot_ends_its_claim_and_does_not_leave_the_machine_on(pool, cluster, machines):
+    machine = machines[0]
+    pool.declare(machine, startupPodSpec=pool.script(machine, "on", code=1))
+
+    pool.claim(machine)
+
+    (claim,) = cluster.until("the claim fails", lambda: pool.claims(machine, "failed"))
+    assert claim["status"]["reason"] == "StartupJobFailed"
+    cluster.until("it is off again", lambda: not machine.is_on() and pool.phase(machine) == "off")
+    assert pool.commands(machine) == ["on", "off"]
+
+
+def test_a_wrong_image_is_named_at_once_and_the_machine_stays_off(pool, cluster, machines):
+    machine = machines[0]
+    image = "registry.invalid/mistyped:1"
+    pool.declare(machine, startupPodSpec=pool.script(machine, "on") | {"image": image})
+
+    pool.claim(machine)
+
+    cluster.until("the claim names the image", lambda: image in str(pool.claims(machine)[0].get("status")))
+    assert not pool.claims(machine, "failed"), "it was said only when the Job's time was over"
+    pool.unclaim(machine)
+    pool.until_off(machine)
+    # A pod that is gone before the manager saw its end may have run after all: then one shutdown makes sure.
+    assert pool.commands(machine) in ([], ["off"])
+
+
+def test_a_drain_waits_until_the_budget_can_spare_the_pod(pool, cluster, workload, machines):
+    machine, other = machines
+    pool.declare(machine)
+    pool.declare(other)
+    pool.claim(machine)
+    pool.until_ready(machine)
+    workload.scale(1)
+    workload.protect()
+    (pod,) = cluster.until("the pod runs", workload.running)
+
+    pool.unclaim(machine)
+
+    cluster.until("the drain is blocked", lambda: condition_is(pool.slot(machine), "DrainBlocked"))
+    pool.claim(other)
+    pool.until_ready(other)
+    assert pod in str(pool.slot(machine)["status"]["conditions"])
+    assert machine.node()["spec"]["unschedulable"]
+    assert (workload.running(), pool.commands(machine)) == ({pod: machine.node_name}, ["on"])
+
+    workload.ask_for(2)
+
+    pool.until_off(machine)
+    assert list(workload.running().values()) == [other.node_name]
+    assert pool.commands(machine) == ["on", "off"]
+
+
+def test_a_manager_killed_in_a_boot_and_in_a_shutdown_repeats_no_command(pool, product, cluster, machines):
+    machine = machines[0]
+    pool.declare(machine)
+
+    pool.claim(machine)
+    cluster.until("the machine is told to start", lambda: pool.commands(machine))
+    product.kill_manager()
+    pool.until_ready(machine)
+
+    pool.unclaim(machine)
+    cluster.until("the machine is told to stop", lambda: "off" in pool.commands(machine))
+    product.kill_manager()
+    pool.until_off(machine)
+    assert pool.commands(machine) == ["on", "off"]
+
+
+def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, cluster, power, machines):
+    machine = machines[1]
+    pool.declare(machine)
+    pool.claim(machine)
+    before = uid(pool.until_ready(machine)), uid(machine.node())
+
+    power.cut(machine.name)
+
+    cluster.until("the claim says so", lambda: condition_is(pool.claims(machine)[0], "MachineObservedOff"))
+    cluster.until("the slot is not ready", lambda: pool.phase(machine) == "booting")
+    switch_by_hand(machine, on=True)
+    assert (uid(pool.until_ready(machine)), uid(machine.node())) == before
+    assert pool.commands(machine) == ["on"]
+
+
+def test_what_passes_while_admission_is_down_is_put_right_afterwards(request, pool, product, cluster, machines):
+    machine = machines[0]
+    pool.declare(machine)
+    request.addfinalizer(product.start_manager)
+    product.scale(MANAGER, 0)
+
+    pool.claim(machine, "first")
+    pool.claim(machine, "second")
+    product.start_manager()
+
+    owner = pool.until_ready(machine)
+    assert [claim["status"]["reason"] for claim in pool.claims(machine, "failed")] == ["Superseded"]
+    assert pool.commands(machine) == ["on"]
+    third = claim_body("third", machine.name, group=GROUP)
+    assert owner["metadata"]["name"] in cluster.until("admission refuses again", lambda: pool.refusal(CLAIMS, third))
+
+
+def test_an_uninstall_leaves_no_machine_on_and_nothing_behind(pool, product, cluster, machines):
+    machine = machines[0]
+    pool.declare(machine)
+    pool.claim(machine)
+    pool.until_ready(machine)
+    assert machine.name in product.command("uninstall-check", code=1)
+
+    pool.remove()
+    product.command("uninstall-check")
+    product.uninstall()
+
+    assert (machine.is_on(), machine.node(), pool.commands(machine)) == (False, None, ["on", "off"])
+    assert cluster.kubectl("get", "--ignore-not-found", "-oname", "-f", "-", stdin=product.manifests).stdout == ""
+
+
+def test_an_upgrade_and_the_way_back_carry_on_what_the_other_release_began(undeclared, product, cluster, machines):
+    pool, (steady, moving) = undeclared, machines
+    product.uninstall()
+    switch_by_hand(*machines, on=False)
+    product.install_previous()
+    pool.declare_group()
+    pool.declare(steady)
+    pool.declare(moving)
+    pool.claim(steady)
+    claim = uid(pool.until_ready(steady))
+
+    pool.claim(moving)
+    product.install()
+    pool.until_ready(moving)
+    assert uid(pool.until_ready(steady)) == claim
+
+    pool.unclaim(moving)
+    product.install_previous()
+    assert (uid(pool.until_ready(steady)), pool.commands(steady)) == (claim, ["on"])
+
+    pool.unclaim(steady)
+    for machine in machines:
+        pool.until_off(machine)
+        assert pool.commands(machine) == ["on", "off"]
+    definition = cluster.get(f"{DEFINITIONS}/nodes.{names.GROUP}")
+    assert definition["metadata"]["annotations"][names.ANNOTATION_SCHEMA] == str(SCHEMA)

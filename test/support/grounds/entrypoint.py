@@ -1,0 +1,69 @@
+"""What a pod of the installation runs in the sandbox: the program of its image, with the token of its account."""
+
+import fcntl
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import yaml
+
+PREVIOUS_TAG = "e2e-previous"
+
+
+def _as_administrator(*arguments: str) -> str:
+    place = [f"--kubeconfig={os.environ['ADMIN_KUBECONFIG']}", "--namespace=homelab-autoscaler-system"]
+    return subprocess.check_output(["kubectl", *place, *arguments], text=True)
+
+
+def _log_in(account: str) -> None:
+    config = yaml.safe_load(Path(os.environ["ADMIN_KUBECONFIG"]).read_text())
+    (entry,) = config["users"]
+    entry["user"] = {"token": _as_administrator("create", "token", account).strip()}
+    path = Path.home() / "kubeconfig"
+    path.write_text(json.dumps(config))
+    os.environ["KUBECONFIG"] = str(path)
+
+
+def _manager(image: str, arguments: list[str]) -> list[str]:
+    # Pods share their ports here: the lock, which the program inherits, lets a new one wait for the old one's end.
+    pid = os.open(os.environ["PID_FILE"], os.O_WRONLY | os.O_CREAT)
+    fcntl.flock(pid, fcntl.LOCK_EX)
+    os.set_inheritable(pid, True)
+    Path(os.environ["PID_FILE"]).write_text(str(os.getpid()))
+    if not image.endswith(PREVIOUS_TAG):
+        return [sys.executable, "-m", "homelab_autoscaler.cli", *arguments]
+    import previous  # noqa: PLC0415 - it brings pytest along, which the other starts need not wait for
+
+    tempfile.tempdir = str(Path.home())  # What is unpacked goes with the pod.
+    return [*previous.release().command, *arguments]
+
+
+def _autoscaler(arguments: list[str]) -> list[str]:
+    mounted = yaml.safe_load(Path(dict(flag.partition("=")[::2] for flag in arguments)["--cloud-config"]).read_text())
+    files = {name: os.environ["SANDBOX_ROOT"] + mounted[name] for name in ("cert", "key", "cacert")}
+    config = Path.home() / "cloud-config.yaml"
+    config.write_text(json.dumps({"address": os.environ["PROVIDER"], "grpc_timeout": "60s", **files}))
+    known = [flag for flag in arguments if flag.startswith(("--scale-down-", "--startup-taint"))]
+    own = [f"--cloud-config={config}", f"--speed={os.environ['SPEED']}", "--max-node-provision-time=1h"]
+    return [sys.executable, "-m", "homelab_simulation.autoscaler", *own, *known]
+
+
+def main(arguments: list[str]) -> None:
+    name = os.environ["POD_NAME"]
+    if logs := os.environ["LOGS"]:
+        Path(logs).mkdir(parents=True, exist_ok=True)
+        with Path(logs, f"{name}.log").open("ab") as log:
+            for stream in (sys.stdout, sys.stderr):
+                os.dup2(log.fileno(), stream.fileno())
+    pod = json.loads(_as_administrator("get", "pod", name, "--output=json"))["spec"]
+    _log_in(pod["serviceAccountName"])
+    image = pod["containers"][0]["image"]
+    command = _manager(image, arguments) if arguments[0] == "manager" else _autoscaler(arguments)
+    os.execv(command[0], command)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
