@@ -45,6 +45,7 @@ nav:
       - chart.md
       - versions.md
       - from-kustomize.md
+      - upgrade.md
       - what-can-refuse-us.md
   - Power:
       - power/index.md
@@ -76,6 +77,7 @@ nav:
       - cluster-autoscaler.md
       - behaviour-claims.md
   - Operate:
+      - operations.md
       - page.md
       - energy.md
       - notices.md

@@ -38,6 +38,7 @@ class Cause(StrEnum):
 
     FROZEN = "Frozen"
     UNREADABLE = "FreezeUnreadable"
+    NEWER_SCHEMA = "NewerSchema"
     WATCHING = "OnlyWatching"
 
 
@@ -113,6 +114,9 @@ def standstill(group: Group | None, now: datetime, *, watching: bool = False) ->
     """
     if watching:
         return Standstill(Cause.WATCHING, "this manager only watches (--observe)")
+    if group is not None and group.spec.too_new:
+        text = f"pool {group.name} is frozen: {group.spec.too_new}; run the newer manager again, or change the field"
+        return Standstill(Cause.NEWER_SCHEMA, text)
     freeze = Freeze.read(group)
     if group is None or freeze is None or not freeze.lasts(now):
         return None

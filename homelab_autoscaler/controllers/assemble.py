@@ -217,7 +217,7 @@ class _Engine:
         self.refusals = Refusals(clock, settings.finalizer_poll, settings.idle_resync)
         client.on_answer(self.refusals.heard)
         manager.cache.on_failure(self.refusals.watch_failed)
-        self.client, self.clock = client, clock
+        self.client, self.clock, self._own_node = client, clock, options.own_node
         self.nodes = manager.cache.lister(CoreNode)
         self.readings = Readings()
         self.pulse = KubeletPulse(client, clock, settings.lease_silence)
@@ -399,8 +399,13 @@ class _Engine:
         return self.machines.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
 
     def pool_nodes(self) -> list[str]:
-        """Nodes that slots name."""
-        return self.slots.index_values(INDEX_NODE_NAME)
+        """Nodes that slots name and that may go off. The manager's own may be the only place for Jobs."""
+        stays = all(map(self.hosts_manager, self.slots.by_index(INDEX_NODE_NAME, self._own_node)))
+        return [name for name in self.slots.index_values(INDEX_NODE_NAME) if not (stays and name == self._own_node)]
+
+    def hosts_manager(self, slot: Node) -> bool:
+        """Whether the slot's machine is spared because this manager runs on it."""
+        return slot.spec.kubernetes_node_name == self._own_node and not slot.spec.allow_control_plane
 
 
 def _build_slot_controller(manager: Manager, settings: Settings, options: AssemblyOptions, engine: _Engine) -> None:
@@ -437,6 +442,7 @@ def _build_slot_controller(manager: Manager, settings: Settings, options: Assemb
             marks=engine.marks,
         ),
         due=engine.due,
+        hosts_manager=engine.hosts_manager,
         sleep=NodeSleep(manager.client),
         says=engine.says,
         pods=engine.pods,

@@ -109,6 +109,8 @@ class ClaimReconciler:
         now = self._clock.now()
         if scope is None:
             again = self._without_slot(claim, now)
+        elif claim.spec.too_new and claim.wants_machine and not (scope.reclaim or scope.slot.marked):
+            again = None  # What would end it may be what cannot be read. Its slot says so.
         elif claim.live:
             again = self._before_expiry(claim, self._live(scope, claim), now)
         else:

@@ -159,7 +159,10 @@ class GroupReconciler:
             said = condition(GroupCondition.FROZEN, True, stands.cause, text)
             if known is None or known.status != "True" or known.message != said.message:
                 self._events.event(
-                    group, "Warning" if stands.cause is Cause.UNREADABLE else "Normal", events.FROZEN, text
+                    group,
+                    "Warning" if stands.cause in {Cause.UNREADABLE, Cause.NEWER_SCHEMA} else "Normal",
+                    events.FROZEN,
+                    text,
                 )
             return [said]
         if known is None or known.status != "True":

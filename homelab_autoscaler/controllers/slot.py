@@ -135,6 +135,7 @@ class SlotReconciler:
 
     Args:
         due: whether the claim of a schedule is about to come for the slot's machine.
+        hosts_manager: whether the slot's machine is spared because this manager runs on it.
     """
 
     def __init__(
@@ -164,6 +165,7 @@ class SlotReconciler:
         reversal: Reversal,
         departure: SlotDeparture,
         due: Callable[[Node], bool],
+        hosts_manager: Callable[[Node], bool],
         at_work: AtWork,
         turns: BootTurns,
         giving_back: GivingBack,
@@ -198,6 +200,7 @@ class SlotReconciler:
         self._reversal = reversal
         self._departure = departure
         self._due = due
+        self._hosts_manager = hosts_manager
         self._at_work = at_work
         self._giving_back = giving_back
         self._sleep = sleep
@@ -558,7 +561,8 @@ class SlotReconciler:
         if not scope.never_used or slot.marked or scope.standstill is not None:
             return False
         assert group is not None
-        if group.spec.adopt_running_machines:
+        # Adopted, the manager's node would get the pool's label, which keeps the manager and all Jobs off it.
+        if group.spec.adopt_running_machines and not self._hosts_manager(slot):
             if scope.power is PowerState.OFF:
                 return True  # It runs and is not Ready: a claim would ask it to start. Its node wakes the slot.
             try:
@@ -610,6 +614,9 @@ class SlotReconciler:
         if scope.which.wrong:
             self._say_fault(scope, told[0])
         changes = [*this.conditions, *slot_checks.standing(scope, self._settings, self._policy), *told]
+        renamed = slot_checks.renamed(scope, lambda name: self._slots.by_index(INDEX_NODE_NAME, name))
+        if renamed is not None and all(entry.type != renamed.type for entry in changes):
+            changes.append(renamed)
         changes += self._turns.differing(scope.slot)
         changes += [entry for entry in (self._says.report(scope), mismatch(scope.slot)) if entry is not None]
         said = {entry.type for entry in changes}

@@ -24,7 +24,7 @@ from homelab_autoscaler.phase.stretch import in_doubt
 from homelab_autoscaler.pool_policy import never_ready
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
@@ -59,12 +59,14 @@ def problem(scope: SlotScope, namesakes: Iterable[Node], policy: PodPolicy) -> C
             f'label "infra.homecluster.dev/group" names "{slot.group}", and namespace "{slot.namespace}" has no such '
             "Group: create it, or correct the label",
         )
-    return _invalid(slot, scope.group, namesakes, policy)
+    return _invalid(scope, scope.group, namesakes, policy)
 
 
-def _invalid(slot: Node, group: Group, namesakes: Iterable[Node], policy: PodPolicy) -> Condition | None:
-    if slot.spec.too_new:
-        text = f"{slot.spec.too_new}, so the machine counts as on: run the newer manager again, or change the field"
+def _invalid(scope: SlotScope, group: Group, namesakes: Iterable[Node], policy: PodPolicy) -> Condition | None:
+    slot = scope.slot
+    if scope.too_new:
+        fate = "counts as on" if slot.spec.too_new else "is left as it is"
+        text = f"{scope.too_new}, so the machine {fate}: run the newer manager again, or change the field"
         return condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", text)
     first = rightful(slot, namesakes)
     if first is not None:
@@ -75,6 +77,12 @@ def _invalid(slot: Node, group: Group, namesakes: Iterable[Node], policy: PodPol
             f'spec.kubernetesNodeName: "{slot.spec.kubernetes_node_name}" belongs to slot '
             f"{first.namespace}/{first.name}, which is older: one slot per node, change one of the two",
         )
+    if scope.foreign:
+        text = (
+            f"spec.kubernetesNodeName: {scope.foreign}: one slot per node, change one of the two. If that one is gone: "
+            f"kubectl label node {scope.node_name} {names.LABEL_NAMESPACE}-"
+        )
+        return condition(SlotCondition.INVALID_SLOT, True, "NodeNameTaken", text)
     stays = next(never_ready(slot, group), None)
     if stays is not None:
         return condition(SlotCondition.INVALID_SLOT, True, "TaintStays", f"{stays[0]}: {stays[1]}")
@@ -176,6 +184,18 @@ def which_machine(scope: SlotScope) -> list[Condition]:
             text = f"{scope.which.shared}: it does not tell machines apart, and nothing goes by it"
             said.append(condition(SlotCondition.SHARED_MACHINE_ID, True, "SeenTwice", text))
     return said
+
+
+def renamed(scope: SlotScope, slots_of: Callable[[str], Sequence[Node]]) -> Condition | None:
+    """That the machine runs under a name which no slot has. It may be a clone, so nothing is switched for it."""
+    name = scope.which.elsewhere
+    if not name or slots_of(name):
+        return None
+    text = (
+        f'spec.kubernetesNodeName is "{scope.slot.spec.kubernetes_node_name}", and the machine runs as node "{name}", '
+        "which no slot names, so it may stay on: give the slot that name, or the machine its old one"
+    )
+    return condition(SlotCondition.NEEDS_HUMAN, True, "NodeRenamed", text)
 
 
 def kubelet_alive(scope: SlotScope) -> Condition | None:

@@ -71,7 +71,7 @@ class SlotDeparture:
         if held or scope.unfinished():
             return False
         runs = value.counts_as_on or slot.spec.too_new or (scope.node is not None and not value.off_confirmed)
-        if runs and slot_checks.rightful(slot, namesakes) is None:
+        if runs and not scope.foreign and slot_checks.rightful(slot, namesakes) is None:
             return False
         self._let_go(slot)
         return True

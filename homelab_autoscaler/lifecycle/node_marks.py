@@ -36,7 +36,7 @@ def drain_started_at(node: CoreNode) -> datetime | None:
 
 def identity_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:
     """What a node needs to be recognised: providerID if it has none, group and node labels. {} if all is there."""
-    labels = _missing(node.metadata.labels, _labels(slot, group))
+    labels = _missing(node.metadata.labels, _labels(node, slot, group))
     patch: JsonObject = {"metadata": {"labels": labels}} if labels else {}
     if _ours_to_name(node, node.spec.taints):
         patch["spec"] = {"providerID": provider_id}
@@ -94,7 +94,7 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     the machine away is said anew: `scheduled` is as for `bars_scale_down`.
     """
     patch: JsonObject = {}
-    labels = _missing(node.metadata.labels, _labels(slot, group))
+    labels = _missing(node.metadata.labels, _labels(node, slot, group))
     annotations = _scale_down(node, wanted=bars_scale_down(claim, scheduled=scheduled))
     spec: JsonObject = {}
     if cordon_is_ours(node):
@@ -270,7 +270,8 @@ class NodeMarks:
 
     def may_forget(self, node: CoreNode, slot: Node, group: Group | None) -> bool:
         """Whether the node of a machine that is confirmed off is ours to delete: slot, group and role allow it."""
-        return group is not None and not is_control_plane(node) and not slot.keeps_node(group)
+        kept = is_control_plane(node) or slot.keeps_node(group) or foreign_namespace(node, slot)
+        return group is not None and not kept
 
     def forget(self, node: CoreNode, slot: Node, group: Group | None) -> None:
         """Delete the node object of a machine that is confirmed off, if the group wants that and the role allows it.
@@ -300,9 +301,22 @@ class NodeMarks:
             return
 
 
-def _labels(slot: Node, group: Group | None) -> dict[str, str]:
+def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
+    """The other namespace whose slot has the node, which may be another installation's; "" if there is none."""
+    said = node.metadata.labels.get(names.LABEL_NAMESPACE, "") if node is not None else ""
+    return "" if said == slot.namespace else said
+
+
+def _labels(node: CoreNode, slot: Node, group: Group | None) -> dict[str, str]:
+    if foreign_namespace(node, slot):
+        return {}
     declared = {**(group.spec.node_labels if group else {}), **slot.spec.node_labels}
-    return {**declared, names.LABEL_GROUP: slot.group, names.LABEL_NODE: slot.name}
+    return {
+        **declared,
+        names.LABEL_GROUP: slot.group,
+        names.LABEL_NODE: slot.name,
+        names.LABEL_NAMESPACE: slot.namespace,
+    }
 
 
 def _missing(present: dict[str, str], wanted: dict[str, str]) -> dict[str, str]:

@@ -79,7 +79,8 @@ def still_asked(scope: SlotScope | None, operation: Operation, claim_uid: str, j
     asked = owner is not None and owner.status.power_requested_at is not None
     objections = (
         (value.held, "the machine is in its owner's hands"),
-        (bool(scope.slot.spec.too_new), scope.slot.spec.too_new),
+        (bool(scope.too_new), scope.too_new),
+        (bool(scope.foreign), scope.foreign),
         ((owner.uid if owner else "") != claim_uid, "another claim owns the slot"),
         (starts and asked, "the machine was asked to start already: one power-on per claim"),
         (starts and owner is not None and expired(owner, scope.now), "the time of its claim is over"),

@@ -20,6 +20,7 @@ from homelab_autoscaler.claim.owner_request import asked_in_return, has_owner, l
 from homelab_autoscaler.claim.slot_debt import SlotDebt, owed_by_slot
 from homelab_autoscaler.claim.standstill import Standstill, runs_from, standstill
 from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
+from homelab_autoscaler.lifecycle.node_marks import foreign_namespace
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.which_machine import Which
 from homelab_autoscaler.phase import ClaimFact, Input, contested, extra_claims, owning_claim, power, unusable
@@ -127,6 +128,22 @@ class SlotScope:
     def extra_claims(self) -> list[NodeClaim]:
         """Live claims that do not own the slot."""
         return extra_claims(self.claims)
+
+    @property
+    def too_new(self) -> str:
+        """What this version cannot read of the slot, or of what asks for its machine; "" if it can read all of it."""
+        followed = (one for one in self.schedules if one.spec.schedule.enabled and not one.spec.kill_switch)
+        askers: list[NodeClaim | ScheduledMachine] = [*(one for one in self.claims if one.live), *followed]
+        unread = (one for one in askers if one.spec.too_new and not one.marked)
+        return self.slot.spec.too_new or next(
+            (f"{one.resource.kind} {one.name}, {one.spec.too_new}" for one in unread), ""
+        )
+
+    @property
+    def foreign(self) -> str:
+        """In words, that a slot of another namespace has the node; "" if none has."""
+        other = foreign_namespace(self.node, self.slot)
+        return other and f'"{self.node_name}" belongs to a slot in namespace "{other}"'
 
     @cached_property
     def standstill(self) -> Standstill | None:

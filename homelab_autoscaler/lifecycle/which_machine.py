@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import re
 import threading
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -91,12 +91,14 @@ class Which:
         doubt: in words, why that is not known yet: the one whose machine it may be still looks Ready.
         shared: in words, which of its values others carry as well; "" if none is.
         copied: its `machineID` is among them, by which the agent on a machine with an owner knows its node.
+        elsewhere: the one Ready node that says what the slot recorded, while its own is silent or not there.
     """
 
     wrong: str = ""
     doubt: str = ""
     shared: str = ""
     copied: bool = False
+    elsewhere: str = ""
 
 
 def identity_of(node: CoreNode) -> Identity:
@@ -187,8 +189,18 @@ class Machines:
 
     def judge(self, slot: Node, node: CoreNode | None) -> Which:
         """What is known of the machine behind the slot's node, as it was read."""
-        if node is None:
-            return Which()
+        found = Which() if node is None else self._behind(slot, node)
+        elsewhere = self._elsewhere(slot) if node is None or _silent(node) else ""
+        return replace(found, elsewhere=elsewhere) if elsewhere else found
+
+    def _elsewhere(self, slot: Node) -> str:
+        own = recorded(slot)
+        if self.owner_of(own.pair) is None:
+            return ""
+        ready = self.ready_with(own.values[0], beside=slot.spec.kubernetes_node_name)
+        return ready[0].name if len(ready) == 1 and identity_of(ready[0]).pair == own.pair else ""
+
+    def _behind(self, slot: Node, node: CoreNode) -> Which:
         own = identity_of(node)
         twins = {said: self.ready_with(said, beside=node.name) for said in own.values}
         common = [said for said, others in twins.items() if others]

@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.schedule.grammar import Blocks, faults, override, override_fault, read
+from homelab_autoscaler.schedule.grammar import Blocks, Fault, faults, override, override_fault, read
 from homelab_autoscaler.schedule.window import active, excepted, next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduleException
-    from homelab_autoscaler.schedule.grammar import Calendar, Fault, Override
+    from homelab_autoscaler.schedule.grammar import Calendar, Override
     from homelab_autoscaler.schedule.window import Change
 
 _REMEMBERED: Final = 16384
@@ -69,6 +69,9 @@ class Reading:
 def reading(machine: ScheduledMachine, now: datetime) -> Reading:
     """Read one; costs as much as its schedule is long."""
     spec = machine.spec
+    if spec.unread:
+        newer = Fault(*spec.unread, "run the newer manager again, or change it", Blocks.SCHEDULE, "is too new")
+        return Reading(spec.schedule.enabled, spec.kill_switch, (newer,))
     notes = machine.metadata.annotations
     misread = override_fault(notes)
     found = (*faults(spec, machine.name), *((misread,) if misread is not None else ()))

@@ -9,7 +9,8 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.core import Taint
-from homelab_api.meta import Conditions, Duration, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import Conditions, Duration, KubeModel, ResourceInfo, Time
+from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import POSITIVE_DURATION, Bounds, Fraction, Labels, ListKind, Quantities, Rule, at_most
 from homelab_api.v2alpha1.energy import ABSENCES_KEPT, Absence, Tariff
 from homelab_api.v2alpha1.vocabulary import GroupHealth
@@ -51,7 +52,7 @@ class Drain(KubeModel):
 _STAYS = "!self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect)"
 
 
-class GroupSpec(KubeModel):
+class GroupSpec(Spec):
     """Written by people and Git only. A scaling option that is not set means the autoscaler's own flag."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -135,7 +136,7 @@ class GroupStatus(KubeModel):
     """The generation of the spec that the report is about."""
 
 
-class Group(KubeObject):
+class Group(TolerantObject):
     """A pool: slots whose label `infra.homecluster.dev/group` names it."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "Group", "groups")

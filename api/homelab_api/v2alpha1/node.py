@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar, Self
+from typing import Annotated, ClassVar
 
-from pydantic import Field, ValidationError
+from pydantic import Field
 
 from homelab_api import names
-from homelab_api.meta import Conditions, JsonObject, KubeModel, KubeObject, ResourceInfo, Time
-from homelab_api.partial import read_partly
+from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
+from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule, ShapeOf
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, PackedEnergy
 from homelab_api.v2alpha1.group import Group, Taints
@@ -65,7 +65,7 @@ class Circuit(KubeModel):
     """How many of its machines may boot at once. Where its slots say different numbers, the smallest counts."""
 
 
-class SlotSpec(KubeModel):
+class SlotSpec(Spec):
     """Written by people and Git only."""
 
     rules: ClassVar[tuple[Rule, ...]] = (_one_way("startup", "on"), _one_way("shutdown", "off"))
@@ -130,22 +130,14 @@ class SlotSpec(KubeModel):
     @property
     def too_new(self) -> str:
         """What this version cannot carry out, which only a newer schema lets in; "" if there is no such thing."""
+        if self.unread:
+            return super().too_new
         power = self.power
         if self.startup_pod_spec is None and not (power and power.drives(power.startup)):
             return "spec.power: this version does not know what switches the machine on"
         if self.shutdown_pod_spec is None and not (power and power.drives(power.shutdown)):
             return "spec.power: this version does not know what switches the machine off"
         return ""
-
-
-class _PartOfSpec(SlotSpec):
-    """What could be read of a spec."""
-
-    unread: str
-
-    @property
-    def too_new(self) -> str:
-        return self.unread
 
 
 class LastClaim(KubeModel):
@@ -229,7 +221,7 @@ class SlotStatus(KubeModel):
     """The generation of the spec that the report is about."""
 
 
-class Node(KubeObject):
+class Node(TolerantObject):
     """A slot: the configuration of one machine. What the machine's kubelet registers is the core `Node`."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "Node", "nodes")
@@ -246,28 +238,6 @@ class Node(KubeObject):
     """The machine and how it is switched."""
     status: SlotStatus = Field(default_factory=SlotStatus)
     """What the cluster observes of the machine."""
-
-    @classmethod
-    def from_json(cls, body: JsonObject) -> Self:
-        """Read a slot. Of a stored one as much as can be read: to pass it over would be to forget its machine.
-
-        What is left out of its spec is told by `spec.too_new`. Its status is a report, and is written anew.
-
-        Raises:
-            pydantic.ValidationError: it names no node, or it was never stored and a field has another type.
-        """
-        try:
-            return super().from_json(body)
-        except ValidationError:
-            if not (body.get("metadata") or {}).get("resourceVersion"):
-                raise
-        spec, left_out = read_partly(SlotSpec, body.get("spec") or {})
-        if left_out:
-            path, value = next(iter(left_out.items()))
-            said = "it" if isinstance(value, dict | list) else f'"{value}"'
-            spec = _PartOfSpec(**vars(spec), unread=f"spec.{path}: this version cannot read {said}")
-        status, _ = read_partly(SlotStatus, body.get("status") or {})
-        return super().from_json({**body, "spec": spec, "status": status})
 
     @property
     def group(self) -> str:

@@ -8,7 +8,8 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 
 from homelab_api import names
-from homelab_api.meta import Condition, Conditions, Duration, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import Condition, Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
+from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import POSITIVE_DURATION, Bounds, GroupName, Rule, at_most, immutable
 from homelab_api.v2alpha1.energy import ClaimEnergy
 from homelab_api.v2alpha1.vocabulary import Call, ClaimPhase, Reason
@@ -35,7 +36,7 @@ LONGEST_DRAIN: Final = timedelta(hours=24)
 """The most that a claim's `drainTimeout` may be; its rule says the same."""
 
 
-class NodeClaimSpec(KubeModel):
+class NodeClaimSpec(Spec):
     """slotRef, call and group are immutable; deadlineAt is cleared by us when the machine is ready."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -117,7 +118,7 @@ class NodeClaimStatus(KubeModel):
     """The generation of the spec that the status is about."""
 
 
-class NodeClaim(KubeObject):
+class NodeClaim(TolerantObject):
     """One request for one machine, from its creation to its end."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeClaim", "nodeclaims")
@@ -126,6 +127,17 @@ class NodeClaim(KubeObject):
     """What is asked for."""
     status: NodeClaimStatus = Field(default_factory=NodeClaimStatus)
     """How far it is, and how it ended."""
+
+    @classmethod
+    def _stand_in(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
+        """An unknown caller counts as a person, whose claim no program ends; an unknown phase as live until its end."""
+        unread: dict[str, object] = {}
+        if "call" in spec and spec["call"] not in tuple(Call):
+            unread["spec.call"], spec["call"] = spec["call"], Call.MANUAL
+        if status.get("phase") not in (None, *ClaimPhase):
+            unread["status.phase"] = status["phase"]
+            status["phase"] = ClaimPhase.FAILED if status.get("finishedAt") else ClaimPhase.READY
+        return unread
 
     @property
     def slot_name(self) -> str:

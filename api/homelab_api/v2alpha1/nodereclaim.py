@@ -7,13 +7,14 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from homelab_api import names
-from homelab_api.meta import Conditions, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
+from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, Rule, immutable
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 from homelab_api.v2alpha1.vocabulary import ReclaimPhase, ReclaimSource
 
 
-class NodeReclaimSpec(KubeModel):
+class NodeReclaimSpec(Spec):
     """Which slot, since when, and who asked."""
 
     slot_ref: Annotated[SlotRef, immutable("spec.slotRef", "delete this NodeReclaim and make one named as the slot")]
@@ -43,7 +44,7 @@ class NodeReclaimStatus(KubeModel):
     """The generation of the spec that the status is about."""
 
 
-class NodeReclaim(KubeObject):
+class NodeReclaim(TolerantObject):
     """The machine is in its owner's hands. Named exactly as its slot, so that there is at most one."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeReclaim", "nodereclaims")

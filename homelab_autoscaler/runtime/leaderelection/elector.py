@@ -13,6 +13,7 @@ import structlog
 
 from homelab_api.core import Lease, LeaseSpec
 from homelab_api.meta import JsonObject, ObjectMeta, format_micro_time
+from homelab_autoscaler.runtime.cache import is_older
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost
 from homelab_autoscaler.runtime.leaderelection.options import JITTER, LeaderElectionOptions
@@ -67,7 +68,11 @@ class LeaderElector:
         self._failed = ""
 
     def acquire(self, stop: StopSignal) -> bool:
-        """Try until this process leads; False when stopped before."""
+        """Try until this process leads; False when stopped before.
+
+        Raises:
+            LeadershipLost: the API server went back in time; this process must not lead any more.
+        """
         log = _log.bind(lease=f"{self._namespace}/{self._options.name}", identity=self._options.identity)
         log.info("waiting to lead")
         while not stop.is_set():
@@ -82,7 +87,8 @@ class LeaderElector:
         """Renew until stopped.
 
         Raises:
-            LeadershipLost: no renewal succeeded within the renew deadline, or another process holds the lease.
+            LeadershipLost: no renewal succeeded within the renew deadline, another process holds the lease, or the
+                API server went back in time.
         """
         while not self._clock.sleep(self._options.retry_period, stop):
             renewed = self._try()
@@ -213,6 +219,15 @@ class LeaderElector:
         self.leadership.renewed(started, lease.spec.lease_transitions or 0, lease.uid)
 
     def _observe(self, lease: Lease) -> None:
+        version = lease.metadata.resource_version
+        if self._observed is not None and is_older(version, known := self._observed.metadata.resource_version):
+            # A watch from a version that the server has yet to reach may stay silent, without an error. The lease is
+            # the one object that every replica reads past its caches all the time.
+            self.leadership.resign()
+            raise LeadershipLost(
+                f"the lease {self._namespace}/{self._options.name} went back from version {known} to {version}: the "
+                "cluster was restored from a backup, and this process ends so that the next one reads everything anew"
+            )
         if self._observed is None or self._observed.spec != lease.spec:
             self._observed_at = self._clock.monotonic()
         self._observed = lease

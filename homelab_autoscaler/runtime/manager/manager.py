@@ -378,10 +378,10 @@ class _Election:
         self._elector = elector
 
     def run(self, stop: StopSignal) -> None:
-        if not self._elector.acquire(stop):
-            return
-        self._manager.acquired_leadership()
         try:
+            if not self._elector.acquire(stop):
+                return
+            self._manager.acquired_leadership()
             self._elector.hold(stop)
         except LeadershipLost as error:
             self._manager.lost_leadership(error)

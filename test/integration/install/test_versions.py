@@ -12,9 +12,9 @@ from installed.world import OWN, ROOT
 from pages import DOCS, blocks
 
 from homelab_api import names
-from homelab_api.core import Lease
+from homelab_api.core import Job, Lease
 from homelab_api.revision import SCHEMA
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition
 from homelab_autoscaler.cli.schema_guard import SchemaGuard
@@ -82,7 +82,7 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
     older = shutil.copytree(ROOT / "config", tmp_path / "older" / "config")
     (older / "crd/all.yaml").write_text(yaml.dump_all(older_definitions(), Dumper=yaml.CSafeDumper))
     (older / "crd/kustomization.yaml").write_text("resources: [all.yaml]")
-    (way_back,) = (text for text in blocks("install.md", "sh") if "crd$" in text)
+    (way_back,) = (text for text in blocks("upgrade.md", "sh") if "crd$" in text)
     world.shell(way_back, older.parent)
     SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
     held = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
@@ -101,3 +101,26 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
     assert [line for line in told.splitlines() if line.startswith("  ") and line.strip() not in page] == []
     world.shell(told.partition("stay on:")[2].partition("Then keep")[0])
     uninstall_check(kubeconfig=world.kubeconfig)
+
+
+def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_say(world):
+    client, pool = world.client, world.pool()
+    (group,) = client.list(Group, POOLS_NAMESPACE).items
+    for name, reason in (("rack-1", "Expired"), ("rack-2", "ScheduleEnded")):
+        body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}, "call": "Manual", "group": group.name}}
+        claim, end = client.create_json(NodeClaim, body, POOLS_NAMESPACE), {"phase": "completed", "reason": reason}
+        client.patch_status(claim, end)
+        client.patch_status(pool.slot(name), {"lastClaim": {"name": name, "uid": claim.uid, "attempt": 1, **end}})
+    pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "power"}]}
+    for name, labels in (("ours", {names.LABEL_NODE: "rack-1"}), ("theirs", {})):
+        body = {"metadata": {"name": name, "labels": labels}, "spec": {"suspend": True, "template": {"spec": pod}}}
+        client.create_json(Job, body, POOLS_NAMESPACE)
+
+    for page, word in (("upgrade.md", "Expired"), ("operations.md", "freeze=")):
+        world.shell(next(text for text in blocks(page, "sh") if word in text))
+
+    assert [claim.name for claim in client.list(NodeClaim, POOLS_NAMESPACE).items] == ["rack-2"]
+    reasons = [pool.slot(name).status.last_claim.reason for name in ("rack-1", "rack-2")]
+    assert reasons == ["DeletedByHand", "ScheduleEnded"]
+    assert [job.name for job in client.list(Job, POOLS_NAMESPACE).items] == ["theirs"]
+    assert names.ANNOTATION_FREEZE in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations

@@ -207,20 +207,30 @@ class Cluster:
             wire.instead = self._answer_instead
         return Client(ClientConfig(host="http://virtual"), clock, transport=wire)  # type: ignore[arg-type]
 
-    def start(self, vacant_since: datetime | None = None) -> Operator:
+    def start(self, vacant_since: datetime | None = None, program: Callable[..., Operator] = Operator) -> Operator:
         """Begin a life of the operator, with empty caches; `vacant_since` is what a Lease would tell it."""
         assert self.operator is None, "one at a time"
         self._lives += 1
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
         leadership = Leadership(f"manager-{self._lives}", self._lives, self.time.now(), vacant_since)
-        self.operator = Operator(
+        self.operator = program(
             self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.said
         )
         self._changed = asyncio.Event()
         self._changed.set()
         self._life = self.spawn(self._live(self.operator, self._changed))
         return self.operator
+
+    def beside(self, namespace: str) -> Operator:
+        """Another installation, with a Lease of its own, for the pools of that namespace; it runs to the end."""
+        clock, store, changed = ServerClock(self.clock), self.plane.server.store, asyncio.Event()
+        leadership = Leadership("other", 1, self.time.now(), lease_uid="another-lease")
+        options = replace(self.assembly, namespace=namespace)
+        other = Operator(store, self._client(_OPERATOR, clock), clock, self.settings, options, leadership, self.said)
+        store.listeners.append(lambda _: changed.set())
+        self.spawn(self._live(other, changed))
+        return other
 
     def refuse_by(self, answer: Callable[[str, str], tuple[int, bytes] | None]) -> None:
         """Somebody between the operator and the API server answers (method, target) in its place, or gives None."""

@@ -102,6 +102,7 @@ class Mirror:
     objects: dict[tuple[str, str], Any] = field(default_factory=dict)
     indexers: dict[str, Callable[[Any], Any]] = field(default_factory=dict)
     transform: Callable[[JsonObject], JsonObject] | None = None
+    namespace: str | None = None
 
     def take(self, key: tuple[str, str], body: JsonObject) -> Any:
         """Keep what the process keeps of an object."""
@@ -130,7 +131,7 @@ class Mirrors:
     def informer(
         self, kind: type[KubeObject], *, namespace: str | None = None, indexers: Any = None, transform: Any = None
     ) -> Mirror:
-        del namespace
+        self.of[kind].namespace = namespace or self.of[kind].namespace
         self.of[kind].indexers.update(indexers or {})
         self.of[kind].transform = transform or self.of[kind].transform
         return self.of[kind]
@@ -258,7 +259,7 @@ class Operator:
             self._seen[kind] = self._store.revision
             mirror = self.cache.of[kind]
             collection = self._store.collection(f"{kind.resource.group}/{kind.resource.plural}")
-            present = {tuple(entry.key): entry for entry in collection.items()}
+            present = {tuple(entry.key): entry for entry in collection.items(mirror.namespace)}
             for key in [key for key in mirror.objects if key not in present]:
                 self._tell(kind, DeleteEvent(mirror.objects.pop(key)))
             for key, entry in present.items():

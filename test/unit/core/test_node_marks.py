@@ -10,7 +10,7 @@ from homelab_autoscaler.lifecycle.node_marks import (
     undrain_patch,
 )
 
-READY_LABELS = {names.LABEL_GROUP: "pool", names.LABEL_NODE: "worker-01"}
+READY_LABELS = {names.LABEL_GROUP: "pool", names.LABEL_NODE: "worker-01", names.LABEL_NAMESPACE: "lab"}
 DISABLED, OURS = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
 
 

@@ -164,3 +164,11 @@ def test_a_secret_entry_that_is_not_base64_is_named():
     broken = Secret(metadata=ObjectMeta(name="s", namespace="n"), data={"tls.crt": "%%%"})
     with pytest.raises(ValueError, match=r'entry "tls\.crt" of Secret n/s is not base64'):
         broken.entry("tls.crt")
+
+
+def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler_keeps_its_own(source, store, clock):
+    first, client = source.load(), secret(store, "client").data
+    clock.step(timedelta(days=730).total_seconds())
+    second = source.load()
+    assert first.server.expires_at < clock.now() < min(second.expiry.values())
+    assert (second.client_authority, secret(store, "client").data) == (first.client_authority, client)

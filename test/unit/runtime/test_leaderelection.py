@@ -398,3 +398,16 @@ def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candid
     assert leader.leadership.is_leader()
     assert leader.outcome is None
     assert server.spec["leaseTransitions"] == 0
+
+
+@pytest.mark.parametrize("leads", [True, False])
+def test_a_lease_that_went_back_ends_leader_and_standby(server, clock, candidate, leads):
+    a = candidate("a")
+    a.elector.acquire(a.stop)
+    one = candidate("a" if leads else "b").compete()
+    clock.wait_for_waiters(1, 60)
+    server.version, server.body["metadata"]["resourceVersion"] = 1, "1"
+    clock.step(5)
+    one.thread.join(60)
+    assert "restored from a backup" in str(one.outcome)
+    assert not one.leadership.is_leader()

@@ -11,6 +11,7 @@ from http.client import HTTPSConnection
 
 import pytest
 import structlog
+from cryptography import x509
 from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
@@ -439,6 +440,19 @@ def test_the_serving_certificate_is_renewed_after_two_thirds_of_its_life(managed
     certificates.ensure()
     assert certificates.pair != first
     assert api.bundle() == bundle
+
+
+@pytest.mark.parametrize("days", [100, 4000])
+def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed, days):
+    api, clock, make = managed
+    make().ensure()
+    clock.step(days * DAY)
+    certificates = make()
+    certificates.ensure()
+    certificates.check()
+    (authority,) = x509.load_pem_x509_certificates(api.bundle())
+    assert authority.not_valid_after_utc > clock.now()
+    x509.load_pem_x509_certificate(certificates.pair.certificate).verify_directly_issued_by(authority)
 
 
 def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(managed):

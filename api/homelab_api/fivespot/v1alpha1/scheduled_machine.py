@@ -12,7 +12,8 @@ from typing import Annotated, ClassVar, Final, TypeAlias
 from pydantic import Field
 
 from homelab_api.fivespot.v1alpha1.vocabulary import MachinePhase, Mode
-from homelab_api.meta import Conditions, JsonObject, KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
+from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import AnyObject, Bounds, ListKind, Nullable, OneOf, Rule, Shown, Unbounded
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 from homelab_api.v2alpha1.vocabulary import Call
@@ -137,7 +138,7 @@ _SAME_SLOT: Final = Rule(
 )
 
 
-class ScheduledMachineSpec(KubeModel):
+class ScheduledMachineSpec(Spec):
     """Which machine, when, and how it leaves."""
 
     rules: ClassVar[tuple[Rule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_ALONE, _SAME_SLOT)
@@ -262,7 +263,7 @@ class ScheduledMachineStatus(KubeModel):
     """The generation of the spec that the status is about."""
 
 
-class ScheduledMachine(KubeObject):
+class ScheduledMachine(TolerantObject):
     """A machine that serves by the clock."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(GROUP, "v1alpha1", "ScheduledMachine", "scheduledmachines")
