@@ -59,6 +59,10 @@ def tell(world: World, story: Story, fault: Fault | None = None, at: int | Place
                 story.tell(pool, machine)
                 (story.ends or everything_is_over)(pool, machine)
                 caretaker.rest()
+                if world.recorder.late:
+                    # A write that a watch has not told of yet would be dated after the end.
+                    pool.until("the slot's last write is recorded", lambda: _is_recorded(record, pool, machine))
+                    caretaker.rest()
                 ended_at = datetime.now(UTC)
             except AssertionError as error:
                 failure = str(error)
@@ -94,6 +98,11 @@ def tell(world: World, story: Story, fault: Fault | None = None, at: int | Place
         struck=first.struck.is_set(),
         seconds=time.monotonic() - began,
     )
+
+
+def _is_recorded(record: Record, pool: Pool, machine: str) -> bool:
+    slot, told = pool.slot_or_none(machine), record.objects().get(("slot", machine))
+    return (slot and slot.metadata.resource_version) == (told and told["metadata"]["resourceVersion"])
 
 
 class Caretaker:
