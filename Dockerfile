@@ -1,31 +1,61 @@
-# The manager's image. Two stages: the first builds wheels with what building needs, the second has Python and the
-# result alone. `docker build --target …` is not needed: the last stage is the image.
+# The image of the manager, of its Jobs and of the agent: `make image`, see docs/image.md. It has three layers, by how
+# often they change: the system with Python, the libraries, the program.
 #
 # A tag may be moved: name what you have looked at, --build-arg BASE=python:3.11-slim@sha256:…
 ARG BASE=python:3.11-slim
 
+FROM ${BASE} AS system
+COPY hack/image/prune.py /
+RUN python3 -B /prune.py system && rm /prune.py
+
+# The secrets are optional: the builder's own settings for pip. They are mounted for one step and enter no layer.
 FROM ${BASE} AS build
 WORKDIR /src
-RUN python -m venv /venv
-# Dependencies first: they change seldom, and hashes make sure that they are the ones that were tested.
-COPY requirements/runtime.lock requirements/
-RUN /venv/bin/python -m pip install --no-cache-dir --require-hashes --only-binary :all: -r requirements/runtime.lock
-COPY requirements/build.lock requirements/
-RUN python -m pip install --no-cache-dir --require-hashes --only-binary :all: -r requirements/build.lock
+ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_CONFIG_FILE=/run/secrets/pip.conf
+COPY requirements/runtime.lock requirements/build.lock ./
+RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=cert --mount=type=secret,id=client-cert \
+    python3 -m venv --without-pip /venv /tools \
+ && python3 -m pip --python /venv install --no-compile --require-hashes --only-binary :all: -r runtime.lock \
+ && python3 -m pip --python /tools install --no-compile --require-hashes --only-binary :all: -r build.lock
+COPY hack/image/prune.py ./
+RUN /venv/bin/python -B prune.py libraries
+
 COPY pyproject.toml README.md LICENSE ./
 COPY api api
 COPY homelab_autoscaler homelab_autoscaler
-RUN python -m pip wheel --no-cache-dir --no-deps --no-build-isolation --wheel-dir /wheels . \
- && /venv/bin/python -m pip install --no-cache-dir --no-deps --no-index /wheels/*.whl \
- && /venv/bin/python -m pip uninstall --yes pip
+# Into /program, and without a trace in /venv: the layer of the libraries stays the same.
+RUN export PYTHONPYCACHEPREFIX=/tmp/bytecode \
+ && find api homelab_autoscaler ! -type d ! -name '*.*' -delete \
+ && /tools/bin/hatchling build --target wheel --directory /wheels \
+ && python3 -m pip --python /venv install --no-compile --no-deps --no-index --no-warn-script-location \
+      --root /program /wheels/*.whl \
+ && PYTHONPATH=$(echo /program/venv/lib/*/site-packages) /tools/bin/cyclonedx-py environment /venv \
+      --pyproject pyproject.toml --output-reproducible --output-file /program/venv/sbom.cdx.json \
+ && python3 -E -m compileall -q --invalidation-mode unchecked-hash -s /program -p / /program/venv/lib \
+ && PYTHONPATH=$(echo /program/venv/lib/*/site-packages) /program/venv/bin/homelab-autoscaler version
 
-FROM ${BASE}
-# pip is of no use at run time, and what is not there cannot be misused.
-RUN python -m pip uninstall --yes pip setuptools wheel 2>/dev/null || true
+# Not on top of the base: what is deleted there would stay in the base's own layers, and be pulled and scanned.
+FROM scratch
+COPY --from=system / /
 COPY --from=build /venv /venv
+COPY --from=build /program/venv /venv
+ARG BASE
+ARG VERSION
+ARG REVISION
+ARG CREATED
+ARG SOURCE
+LABEL org.opencontainers.image.title="homelab-autoscaler" \
+      org.opencontainers.image.description="Powers physical machines on and off for Cluster Autoscaler" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.version="${VERSION}" \
+      org.opencontainers.image.revision="${REVISION}" \
+      org.opencontainers.image.created="${CREATED}" \
+      org.opencontainers.image.source="${SOURCE}" \
+      org.opencontainers.image.base.name="${BASE}"
 # A number, so that Kubernetes can check runAsNonRoot without looking into the image.
 USER 65532:65532
-ENV PATH=/venv/bin:$PATH PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
-EXPOSE 8080 8081 50051
+ENV PATH=/venv/bin:/usr/local/bin:/usr/bin:/bin LANG=C.UTF-8 PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
+# Metrics, health, the page, admission, the autoscaler's provider.
+EXPOSE 8080 8081 8443 9443 50051
 ENTRYPOINT ["homelab-autoscaler"]
 CMD ["manager"]

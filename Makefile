@@ -43,9 +43,12 @@ test: $(STAMP) ## Run every test, in parallel
 SERVERS := curl ipmitool iproute2 iputils-ping mosquitto mosquitto-clients nftables openipmi openssh-server openssl procps snmp
 TALOS := $(abspath $(VENV))/talos
 
-.PHONY: test-partners
-test-partners: $(STAMP) ## Try the power drivers on networks and servers of Debian, which it installs (needs root, micromamba)
+.PHONY: servers
+servers: $(STAMP)
 	@dpkg -s $(SERVERS) >/dev/null 2>&1 || $(call apt,$(SERVERS))
+
+.PHONY: test-partners
+test-partners: servers ## Try the power drivers on networks and servers of Debian, which it installs (needs root, micromamba)
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m partners test/integration/power
@@ -127,6 +130,53 @@ e2e: $(STAMP) ## The same with the image on kind (needs Docker or Podman, else "
 		$(CONDA) $(KIND_ENV) --no-deps kubernetes-kind=0.31.0
 	@PATH="$$PATH:$(KIND_ENV)/bin" $(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
 
+# The image and a release: docs/image.md has these variables.
+VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml)
+IMAGE ?= homelab-autoscaler:$(VERSION)
+IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(PLATFORM:%=--platform=%) $(BASE:%=--build-arg=BASE=%) \
+	$(SOURCE:%=--build-arg=SOURCE=%) $(BUILD_FLAGS)
+IMAGE_ARCHIVE := dist/image.tar
+IMAGE_TESTS = $(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" IMAGE_ARCHIVE=$(IMAGE_ARCHIVE) IMAGE_FLAGS="$(IMAGE_FLAGS)" \
+	$(BIN)/python -m pytest -m image test/image
+
+.PHONY: image
+image: ## Build the image with Docker, Podman or Buildah (IMAGE=name:tag PLATFORM=linux/arm64)
+	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS)
+
+.PHONY: image-archive
+image-archive: ## The same, and write it to dist/image.tar, for a cluster without a registry
+	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS) --archive=$(IMAGE_ARCHIVE)
+
+.PHONY: buildah
+buildah: $(STAMP)
+	@command -v buildah >/dev/null || $(call apt,buildah runc)
+
+.PHONY: image-base
+image-base: buildah ## Make BASE=localhost/homelab-autoscaler-base of Debian's packages, where no registry is (needs root)
+	@command -v mmdebstrap >/dev/null || $(call apt,mmdebstrap)
+	@$(AS_ROOT) hack/image/debian_base.sh localhost/homelab-autoscaler-base
+
+.PHONY: image-test
+image-test: image-archive servers ## Build the image, look through it, and run it in containerd (needs root)
+	@command -v ctr >/dev/null || $(call apt,containerd)
+	@$(IMAGE_TESTS) -k container
+
+.PHONY: image-twice
+image-twice: buildah ## Build the image twice with Buildah, and compare (needs root)
+	@$(IMAGE_TESTS) -k test_rebuild
+
+.PHONY: test-runtime
+test-runtime: servers ## Run commands, drivers and the manager on the image's pruned libraries alone (needs root)
+	@$(IMAGE_TESTS) -k environment
+
+.PHONY: installer
+installer: $(STAMP) ## Write the install as one file, dist/install.yaml (IMAGE=name:tag)
+	@$(BIN)/python hack/release.py $(IMAGE) dist
+
+.PHONY: release
+release: $(STAMP) image-archive ## Write the files of a release into dist/; nothing is published (docs/releasing.md)
+	@$(BIN)/python hack/release.py $(IMAGE) dist --archive=$(IMAGE_ARCHIVE)
+
 .PHONY: lint
 lint: $(STAMP) ## ruff (format and rules), mypy strict, layer contracts
 	@$(BIN)/ruff format --check .
@@ -165,7 +215,7 @@ lock: ## Write requirements/*.lock anew from the three pyproject.toml (needs uv)
 	@uv pip compile pyproject.toml --extra drivers $(LOCK) -o requirements/runtime.lock
 	@uv pip compile simulation/pyproject.toml --group pyproject.toml:dev $(LOCK) $(OURS) -c requirements/runtime.lock \
 		-o requirements/dev.lock
-	@uv pip compile --group build $(LOCK) -c requirements/dev.lock -o requirements/build.lock
+	@uv pip compile --group image $(LOCK) -c requirements/dev.lock -o requirements/build.lock
 	@uv pip compile --group chart $(LOCK) -o requirements/chart.lock
 
 .PHONY: help

@@ -42,6 +42,7 @@ nav:
       - first-machine.md
   - Install:
       - install.md
+      - image.md
       - chart.md
       - versions.md
       - from-kustomize.md
@@ -104,6 +105,7 @@ nav:
       - e2e.md
       - faults.md
       - field-reports.md
+      - releasing.md
       - sandbox.md
       - simulated-machines.md
       - test-your-own-operator.md

@@ -43,7 +43,7 @@ def _commands(group: Any, above: tuple[str, ...]) -> Iterator[str]:
         yield f"{'#' * (len(path) + 1)} {' '.join(path)}"
         yield _escaped(inspect.cleandoc(command.help))
         if not above and name in PLAIN:
-            yield f"```text\n{_own_help(PLAIN[name])}```"
+            yield f"```text\n{_own_help(PLAIN[name].module)}```"
             continue
         context = typer.Context(command)
         yield f"```text\n{' '.join(['homelab-autoscaler', *path, *command.collect_usage_pieces(context)])}\n```"

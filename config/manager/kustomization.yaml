@@ -4,8 +4,8 @@ resources:
   - namespace.yaml
   - priority_class.yaml
   - deployment.yaml
-# Where the image comes from is yours to say: `kustomize edit set image homelab-autoscaler=<your name>:<tag>`, or the
-# same entry in an overlay.
+# Where the image comes from is yours to say: add `newName: <your registry>/homelab-autoscaler` here, or the same entry
+# in an overlay.
 images:
   - name: homelab-autoscaler
     newTag: 0.1.0

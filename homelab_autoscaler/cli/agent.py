@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.reclaim.agent.process import Process
 
-SUMMARY: Final = "Notice when a machine's owner needs it, and ask for it on its node."
 _ABOUT: Final = (
     "Runs on a machine that has an owner. When one of the programs starts that its schedule names (killIfCommands), "
     "the agent writes three annotations onto the machine's node, and the manager clears the machine. It never touches "

@@ -1,6 +1,8 @@
 """Every command that is there can be called, and its help shows what it is."""
 
 import ast
+import subprocess
+import sys
 from pathlib import Path
 
 from typer.testing import CliRunner
@@ -18,7 +20,7 @@ def modules_with_an_app():
 
 
 def test_every_module_with_a_command_is_one_of_the_commands():
-    assert sorted(COMMANDS.values()) == sorted(modules_with_an_app())
+    assert sorted(entry.module for entry in COMMANDS.values()) == sorted(modules_with_an_app())
 
 
 def test_the_help_says_of_every_command_what_it_does():
@@ -26,6 +28,13 @@ def test_the_help_says_of_every_command_what_it_does():
     for name in [*COMMANDS, *PLAIN]:
         (line,) = [line for line in shown.splitlines() if line.strip("│ ").startswith(f"{name} ")]
         assert len(line.strip("│ ").split()) > 3, line
+
+
+def test_the_help_imports_no_command():
+    code = "import sys; from homelab_autoscaler.cli.__main__ import main; main(['--help']); print(*sys.modules)"
+    said = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
+    assert "homelab_autoscaler.cli.app" in said
+    assert not said & {f"homelab_autoscaler.cli.{entry.module}" for entry in (COMMANDS | PLAIN).values()}
 
 
 def test_a_plain_command_reads_its_own_arguments_there_as_well():

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 LOCKS = sorted((ROOT / "requirements").glob("*.lock"))
-INSTALLS = re.findall(r"pip install ([^\n]*)", (ROOT / "Dockerfile").read_text(encoding="utf-8"))
+INSTALLS = re.findall(r"pip .*install ([^\n]*)", (ROOT / "Dockerfile").read_text(encoding="utf-8"))
 
 
 @pytest.mark.parametrize("lock", LOCKS, ids=lambda lock: lock.stem)
@@ -31,4 +31,4 @@ def test_the_image_installs_locked_wheels_and_what_was_built_from_this_tree():
 
 def test_the_base_image_can_be_named_by_its_digest():
     stages = re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(encoding="utf-8"), re.MULTILINE)
-    assert set(stages) == {"${BASE}"}
+    assert set(stages) == {"${BASE}", "scratch"}

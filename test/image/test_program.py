@@ -1,0 +1,155 @@
+"""Everything works with what the image holds: in its environment alone, and in a container of it."""
+
+import json
+import socket
+import tomllib
+
+import pytest
+from installed.world import MANAGER_POD, MANAGER_USER, OWN, ROOT, InstalledWorld
+from partners.http import Proxmox, Redfish, Shelly
+from partners.ipmi import IpmiBmc
+from partners.mqtt import MqttPlug
+from partners.snmp import Pdu
+from partners.ssh import SshMachine
+from partners.talos import TalosMachine
+from shown import read
+
+from homelab_autoscaler.cli.listening import free_port
+from homelab_autoscaler.power.drivers import DRIVERS
+from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Step, Way
+
+pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
+
+DEVICES = {kind.driver: kind for kind in (IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)}
+EVERY_HELP = """
+import typer
+from homelab_autoscaler.cli.__main__ import main
+from homelab_autoscaler.cli.app import app
+
+def ask(command, *path):
+    try:
+        assert main([*path, "--help"]) == 0, path
+    except SystemExit as end:
+        assert not end.code, path
+    for name in command.list_commands(None) if hasattr(command, "list_commands") else ():
+        if not (found := command.get_command(None, name)).hidden:
+            ask(found, *path, name)
+
+ask(typer.main.get_command(app))
+"""
+EVERY_IMPORT = """
+import ast, importlib, pathlib, sysconfig
+
+packages = pathlib.Path(sysconfig.get_path("purelib"))
+for path in packages.glob("homelab_*/**/*.py"):
+    if path.parent.name == "testing" or path.stem.endswith("_pb2_grpc"):  # for tests and clients, which bring grpcio
+        continue
+    name = ".".join(path.relative_to(packages).with_suffix("").parts)
+    module = importlib.import_module(name.removesuffix(".__init__"))
+    for function in ast.walk(ast.parse(path.read_text())):
+        for node in ast.walk(function) if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef) else ():
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                exec(ast.unparse(node), dict(vars(module)))
+                print(ast.unparse(node))
+"""
+FILES = """
+import json, pathlib, sysconfig
+
+packages = pathlib.Path(sysconfig.get_path("purelib"))
+print(json.dumps({
+    str(path.relative_to(packages)): path.stat().st_size for path in packages.rglob("*") if path.is_file()
+}))
+"""
+
+
+def job(driver, settings, way):
+    order = PowerOrder(way, (Step(driver, settings),), 180)
+    return {ENV_ORDER: order.text(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
+
+
+def test_every_command_gives_its_help(program):
+    shown = program.python(EVERY_HELP)
+    assert "manifests crds" in shown
+    assert "--alive-file" in shown
+
+
+def test_every_import_is_there_also_those_inside_functions(program):
+    assert "from kubernetes." in program.python(EVERY_IMPORT)
+
+
+def test_it_knows_its_version(program):
+    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    assert program.run("homelab-autoscaler", "version").stdout.startswith(f"homelab-autoscaler {version} ")
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "hint"), [("demo", 1, "[sandbox]"), ("sandbox", 1, "[sandbox]"), ("manager", 2, "kubeconfig")]
+)
+def test_what_cannot_run_here_says_why_in_one_line(program, command, code, hint):
+    done = program.run("homelab-autoscaler", command)
+    (said,) = done.stderr.splitlines()
+    assert done.returncode == code
+    assert hint in said
+
+
+def test_it_holds_no_installer_and_nothing_large_that_is_never_imported(program):
+    files = json.loads(program.python(FILES))
+    tops = {name.partition("/")[0] for name in files}
+    assert not tops & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp", "kube_sandbox"}
+    assert sum(size for name, size in files.items() if name.startswith("kubernetes/")) < 3e6
+    assert sum(files.values()) < 90e6
+
+
+def test_libraries_have_bytecode_that_names_no_time(program):
+    flags = program.python("import urllib3; print(open(urllib3.__spec__.cached, 'rb').read()[4])")
+    assert int(flags) == 1, "by hash, unchecked (PEP 552)"
+
+
+@pytest.mark.parametrize("driver", sorted(DRIVERS.keys() - {"wakeOnLan"}))
+def test_a_driver_switches_its_machine(program, driver, tmp_path):
+    with DEVICES[driver](tmp_path) as device:
+        for key, value in device.secrets.items():
+            secrets = program.give(f"{driver}/device/{key}", value).parent
+        way = Way.OFF if device.off_only else Way.ON
+        command = ["homelab-autoscaler"]
+        if driver == "talos":  # its port is no setting
+            moved = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
+            command = ["python", "-c", f"{moved}; from homelab_autoscaler.cli.__main__ import main; exit(main())"]
+        done = program.run(*command, "power", "run", **job(driver, device.settings(), way), **{ENV_SECRETS: secrets})
+        assert (done.returncode, device.commands()) == (0, [way]), done
+
+
+def test_a_wake_packet_leaves(program):
+    with socket.socket(type=socket.SOCK_DGRAM) as card:
+        card.bind(("127.0.0.1", 0))
+        card.settimeout(60)
+        settings = {"mac": "52:54:00:12:34:56", "broadcast": "127.0.0.1", "port": card.getsockname()[1]}
+        done = program.run("homelab-autoscaler", "power", "run", **job("wakeOnLan", settings, Way.ON))
+        assert done.returncode == 0, done
+        assert card.recv(200).hex() == "ff" * 6 + "525400123456" * 16
+
+
+def test_the_manager_leads_serves_its_page_and_ends_well(program, tmp_path):
+    with InstalledWorld(tmp_path) as world:
+        world.kubectl("apply", "--namespace=homelab-pools", "-k", str(ROOT / "config" / "samples"))
+        login = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
+        page = f"127.0.0.1:{free_port()}"
+        command = [
+            *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
+            f"--kubeconfig={program.give('kubeconfig', login)}",
+            f"--webhook-address=127.0.0.1:{world.webhook_port}",
+            f"--grpc-address=127.0.0.1:{world.grpc_port}",
+            f"--page-address={page}",
+        ]
+        with program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OWN}) as manager:
+            with world.autoscaler():
+                seen = ("--for=jsonpath={.status.phase}", "--timeout=80s")
+                world.kubectl("wait", "--namespace=homelab-pools", "slot/rack-1", *seen)
+            assert read(f"http://{page}/api/v1/summary")["leading"]
+            assert "rack-3" in read(f"http://{page}/dashboard")
+            assert "rack-1" in read(f"http://{page}/dashboard/machines/homelab-pools/rack-1")
+            for name in ("icon.svg", "page.css", "page.js"):
+                source = ROOT / "homelab_autoscaler" / "page" / "static" / name
+                assert read(f"http://{page}/dashboard/static/{name}") == source.read_text()
+            manager.terminate()
+            assert manager.wait(60) == 0

@@ -1,0 +1,58 @@
+"""The same sources give the same image, wherever and whenever Buildah builds them."""
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import uuid
+
+import pytest
+from installed.world import ROOT
+from shipped.archive import Archive
+
+pytestmark = [pytest.mark.image, pytest.mark.timeout(3600)]
+
+STRAYS = ("homelab_autoscaler/.env", "homelab_autoscaler/page/static/id_rsa", "api/homelab_api/names.py.orig")
+
+
+def checkout(folder):
+    """A copy with the times of now."""
+    for name in subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, folder / name)
+    return folder
+
+
+@pytest.fixture
+def build(tmp_path):
+    made = []
+
+    def built(tree, *flags, **variables):
+        name = uuid.uuid4().hex
+        made.append(f"rebuilt:{name}")
+        flags = [*shlex.split(os.environ.get("IMAGE_FLAGS", "")), "--engine=buildah", *flags]
+        command = [sys.executable, tree / "hack/image/build.py", made[-1], *flags, f"--archive={tmp_path / name}"]
+        subprocess.run(command, env=os.environ | variables, check=True)
+        return Archive(tmp_path / name)
+
+    yield built
+    subprocess.run(["buildah", "rmi", *made], check=False)
+
+
+def test_two_builds_are_one_image_and_a_changed_line_is_one_new_layer(build, tmp_path):
+    first = build(checkout(tmp_path / "clean"), "--no-cache")
+    assert not all(name.startswith("localhost/") for name in first.names), "no kubelet reads a short name like that"
+
+    untidy = checkout(tmp_path / "untidy")
+    for name in STRAYS:
+        (untidy / name).write_text("PASSWORD=hunter2")
+    changed = untidy / "homelab_autoscaler" / "zones.py"
+    changed.chmod(0o600)
+    hosts = f"{os.environ.get('PIP_TRUSTED_HOST', '')} mirror.invalid"
+    second = build(untidy, "--no-cache", PIP_TRUSTED_HOST=hosts)
+    assert second.description == first.description
+
+    changed.write_text(f"{changed.read_text()}CHANGED = True\n")
+    third = build(untidy)
+    assert [one == other for one, other in zip(first.digests, third.digests, strict=True)] == [True, True, False]
