@@ -6,6 +6,7 @@ import time
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Self
 
+from homelab_api.v2alpha1 import Group
 from lab import monitors
 from lab.interposer import Names
 from lab.monitors.base import History, TargetRead
@@ -61,7 +62,7 @@ def tell(world: World, story: Story, fault: Fault | None = None, at: int | Place
                 caretaker.rest()
                 if world.recorder.late:
                     # A write that a watch has not told of yet would be dated after the end.
-                    pool.until("the slot's last write is recorded", lambda: _is_recorded(record, pool, machine))
+                    pool.until("the last reports are recorded", lambda: _is_recorded(record, pool, machine))
                     caretaker.rest()
                 ended_at = datetime.now(UTC)
             except AssertionError as error:
@@ -101,8 +102,13 @@ def tell(world: World, story: Story, fault: Fault | None = None, at: int | Place
 
 
 def _is_recorded(record: Record, pool: Pool, machine: str) -> bool:
-    slot, told = pool.slot_or_none(machine), record.objects().get(("slot", machine))
-    return (slot and slot.metadata.resource_version) == (told and told["metadata"]["resourceVersion"])
+    slot, group = pool.slot_or_none(machine), pool.client.get(Group, "pool", pool.namespace)
+    told = {key: body["metadata"]["resourceVersion"] for key, body in record.objects().items()}
+    return (
+        (slot is not None or not group.status.slots)
+        and told.get(("slot", machine)) == (slot and slot.metadata.resource_version)
+        and told.get(("group", "pool")) == group.metadata.resource_version
+    )
 
 
 class Caretaker:
