@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import TYPE_CHECKING, Any, Final, cast
 
 import structlog
@@ -127,7 +128,8 @@ class ProviderConnection(H2Protocol):
     def abort(self) -> None:
         """End it at once."""
         if self._transport is not None:
-            self._transport.abort()
+            with contextlib.suppress(AttributeError):  # early Python 3.11, of a TLS transport that was closed twice
+                self._transport.abort()
 
 
 _CONFIGURATION: Final = H2Configuration(

@@ -7,6 +7,7 @@ Source: Talos' machine.proto and its documentation of endpoints and nodes.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 import ssl
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -120,7 +121,8 @@ class TalosDriver(Driver):
         finally:
             if transport is not None:
                 # First: a friendly end waits for the other side, which may be off, and cannot be aborted any more.
-                transport.abort()
+                with contextlib.suppress(AttributeError):  # early 3.11, of a TLS transport that was closed twice
+                    transport.abort()
             channel.close()
             await asyncio.sleep(0)
 
