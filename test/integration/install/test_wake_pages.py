@@ -1,10 +1,6 @@
 """What the pages on wake packets have people type, in a copy of the manifests."""
 
-import os
 import shutil
-import subprocess
-import sys
-from pathlib import Path
 
 import yaml
 from installed.world import OWN, ROOT, InstalledWorld
@@ -34,21 +30,15 @@ def test_the_component_is_added_and_taken_off_as_the_pages_say(tmp_path):
     file = shutil.copytree(ROOT / "config", tmp_path / "config") / "default" / "kustomization.yaml"
     without = file.read_text()
     with InstalledWorld(tmp_path) as world:
-
-        def typed(text):
-            path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-            environment = {**os.environ, "PATH": path, "KUBECONFIG": world.kubeconfig}
-            subprocess.run(["sh", "-ec", text], cwd=tmp_path, env=environment, timeout=90, check=True)
-
         component = "  - ../components/wake-on-lan"
         file.write_text(without.replace("# components:", "components:").replace(f"# {component}", component))
-        typed(apply)
+        world.shell(apply, tmp_path)
         assert installed(world) == (POLICIES, "privileged", True)
 
         world.kubectl("create", "-f", "-", stdin="apiVersion: v1\nkind: Node\nmetadata: {name: sender}")
-        typed(label.replace("NODE", "sender"))
+        world.shell(label.replace("NODE", "sender"), tmp_path)
         assert world.kubectl("get", "nodes", "-l", names.LABEL_LAN, "-o", "name").stdout == "node/sender\n"
 
         file.write_text(without)
-        typed(take_off)
+        world.shell(take_off, tmp_path)
         assert installed(world) == ({WAKE_IMAGE}, "restricted", False)

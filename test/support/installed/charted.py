@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
-from pathlib import Path
 
-from installed.world import OWN, ROOT, InstalledWorld
+from installed.world import OWN, PATH, ROOT, InstalledWorld
 
 CHART = ROOT / "charts" / "homelab-autoscaler"
 # Pods are processes here, and get no token: this stands before the program, and fetches that of the pod's account.
@@ -22,7 +20,6 @@ kubectl config set-credentials pod --token="$token" >/dev/null
 kubectl config set-context --current --user=pod >/dev/null
 exec {python} -m homelab_autoscaler.cli "$@" >"$0.log" 2>&1
 """
-_PATH = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 
 
 class ChartedWorld(InstalledWorld):
@@ -36,13 +33,5 @@ class ChartedWorld(InstalledWorld):
         program = self._folder / "homelab-autoscaler"
         program.write_text(_WITH_TOKEN.format(kubeconfig=self.kubeconfig, own=OWN, python=sys.executable))
         program.chmod(0o755)
-        variables = {"PATH": f"{self._folder}{os.pathsep}{_PATH}", "PYTHONPATH": os.pathsep.join(sys.path)}
+        variables = {"PATH": f"{self._folder}{os.pathsep}{PATH}", "PYTHONPATH": os.pathsep.join(sys.path)}
         return {"replicaCount": 0, "extraEnv": [{"name": name, "value": value} for name, value in variables.items()]}
-
-    def shell(self, script: str, folder: Path = ROOT) -> None:
-        """Run commands as the administrator; all have to succeed."""
-        environment = {**os.environ, "KUBECONFIG": self.kubeconfig, "PATH": _PATH}
-        done = subprocess.run(
-            ["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=300, check=False
-        )
-        assert done.returncode == 0, f"{script}: {done.stdout}{done.stderr}"

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver import Fault
 
 ROOT = Path(__file__).parents[3]
+PATH = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 OWN = Place().own
 MANAGER_USER = f"system:serviceaccount:{OWN}:{MANAGER}"
 MANAGER_POD = "manager-0"
@@ -145,6 +146,16 @@ class InstalledWorld(World):
                 for webhook in body["webhooks"]:
                     webhook["clientConfig"]["service"]["port"] = self.webhook_port
         kubectl("apply", "-f", "-", kubeconfig=self.kubeconfig, stdin=yaml.safe_dump_all(objects))
+
+    def shell(self, script: str, folder: Path = ROOT, *, program: str = "sh", **variables: str) -> str:
+        """What commands of the administrator print; all have to succeed."""
+        environment = {**os.environ, "KUBECONFIG": self.kubeconfig, "PATH": PATH, **variables}
+        command = [program, "-ec", script]
+        done = subprocess.run(
+            command, cwd=folder, env=environment, capture_output=True, text=True, timeout=300, check=False
+        )
+        assert done.returncode == 0, f"{script}: {done.stdout}{done.stderr}"
+        return done.stdout
 
     def pool(self, **_: object) -> Pool:
         """The pools' namespace of the installation."""
