@@ -7,8 +7,12 @@ def number(field, value):
 
 
 def data(field, value):
-    """Bytes, a text or another message, shorter than 128 bytes."""
-    return bytes([field << 3 | 2, len(value)]) + value
+    """Bytes, a text or another message."""
+    return bytes([field << 3 | 2]) + _varint(len(value)) + value
+
+
+def _varint(value):
+    return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + _varint(value >> 7)
 
 
 def envelope(api_version, kind, raw):

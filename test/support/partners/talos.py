@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 import grpc
+import protobuf
 
 from homelab_api.externalgrpc.talos_pb2 import ShutdownRequest
 from homelab_autoscaler.provider.certificates import issue, make_authority
@@ -13,11 +14,6 @@ from partners.partner import Partner, RefusalError
 from partners.silence import SilentPort
 
 _DAY = timedelta(days=1)
-
-
-def _field(number, content):
-    """A field of a protocol buffer, of 128 to 16383 bytes."""
-    return bytes([number << 3 | 2, len(content) & 127 | 128, len(content) >> 7]) + content
 
 
 class TalosMachine(Partner):
@@ -81,7 +77,7 @@ class TalosMachine(Partner):
 
     def _configuration(self, request, _context):
         assert b"os:operator" in request
-        return _field(1, _field(5, self.talosconfig().encode()))
+        return protobuf.data(1, protobuf.data(5, self.talosconfig().encode()))
 
     def _version(self, _request, context):
         self.asked.append(dict(context.invocation_metadata()).get("node"))
