@@ -3,10 +3,10 @@
 import contextlib
 import subprocess
 import tempfile
-import threading
 import uuid
 from pathlib import Path
 
+from kube_sandbox.testing.waiting import eventually
 from shipped.program import Program, ended
 
 CONFIG = """version = 2
@@ -45,9 +45,8 @@ def imported(archive, folder):
         config.write_text(CONFIG)
         places = [f"--config={config}", f"--root={home}/root", f"--state={home}/state", f"--address={address}"]
         with ended(["containerd", "--log-level=error", *places]) as daemon:
-            while not address.exists():
-                assert daemon.poll() is None, "containerd did not start"
-                threading.Event().wait(0.1)
+            eventually(lambda: address.exists() or daemon.poll() is not None, "containerd listens", 300)
+            assert daemon.poll() is None, "containerd did not start"
             ctr = ["ctr", f"--address={address}", "--namespace=k8s.io"]
             subprocess.run([*ctr, "images", "import", archive.path], check=True)
             names = subprocess.check_output([*ctr, "images", "list", "--quiet"], text=True).split()
