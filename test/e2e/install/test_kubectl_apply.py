@@ -57,7 +57,8 @@ def test_each_component_builds_upon_the_default_install(component, tmp_path):
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
     built = list(yaml.safe_load_all(kubectl("kustomize", str(tmp_path)).stdout))
     plain = list(yaml.safe_load_all(kubectl("kustomize", DEFAULT).stdout))
-    assert len(built) >= len(plain)
+    only_patches = component in {"components/guaranteed", "components/notify"}
+    assert len(built) == len(plain) if only_patches else len(built) > len(plain)
     assert built != plain
     deployment = next(body for body in built if body["kind"] == "Deployment")
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]
