@@ -5,10 +5,10 @@ from virtual.rest import at_rest
 from virtual.strikes import Strike
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.facts.energy import Period, of_claim, of_slot
 from homelab_autoscaler.monitoring.energy import energy_families
-from homelab_autoscaler.runtime import MergePatch, TransportError
+from homelab_autoscaler.runtime import TransportError
 
 pytestmark = pytest.mark.faults
 
@@ -168,8 +168,7 @@ def _unproven(cluster):
 
 def _abandoned(cluster):
     claim = _never_joins(cluster)
-    marks = {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}
-    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": marks}))
+    cluster.annotate(claim, {names.ANNOTATION_ABANDON: claim.uid})
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
 
 

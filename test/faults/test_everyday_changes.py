@@ -135,8 +135,7 @@ def test_one_node_outside_the_pools_runs_every_job_from_all_off_to_all_off(clust
         slot = cluster.slot("last")
         assert cluster.condition(slot, "Protected")
         cluster.client.delete(Node, "last", "lab")
-        given_up = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}}
-        cluster.client.patch(Node, "last", "lab", MergePatch(given_up))
+        cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
         cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
 
 

@@ -13,7 +13,6 @@ from virtual.strikes import Strike
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
 
@@ -115,8 +114,7 @@ def test_the_previous_release_knows_no_freeze_no_expiry_and_no_driver(cluster):
     cluster.kill()
     power = {"redfish": {"address": "https://bmc", "secretName": "bmc", "insecureSkipVerify": True}}
     cluster.machine("driven", on=True, slot={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    frozen = {"metadata": {"annotations": {names.ANNOTATION_FREEZE: "2026-03-05T00:00:00Z"}}}
-    cluster.client.patch(Group, "pool", "lab", MergePatch(frozen))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-05T00:00:00Z"})
     cluster.claim(cluster.machine("dark"))
     hand_over(cluster, previous_operator)
     cluster.run(400)

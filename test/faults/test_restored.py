@@ -7,8 +7,7 @@ from virtual.strikes import Strike
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
-from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
-from homelab_autoscaler.runtime import MergePatch
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
 
@@ -33,9 +32,7 @@ def backup_at_release(cluster, ask):
 
 
 def freeze(cluster, until):
-    cluster.client.patch(
-        Group, "pool", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_FREEZE: until}}})
-    )
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
 
 
 def test_what_is_concluded_of_machines_that_stayed_went_and_came(cluster):
@@ -117,8 +114,7 @@ def test_with_the_steps_of_the_page_no_machine_is_switched(going_off_then):
     cluster.run(600)
     hold_desk(cluster)
     (old,) = cluster.claims()
-    given_up = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: old.uid}}}
-    cluster.client.patch(NodeClaim, old.name, "lab", MergePatch(given_up))
+    cluster.annotate(old, {names.ANNOTATION_ABANDON: old.uid})
     cluster.run(10)
     claim = cluster.claim(call=Call.MANUAL)
     freeze(cluster, None)

@@ -446,6 +446,12 @@ class Cluster:
         }
         self._admin("create", resources.PODS, body)
 
+    def annotate(self, found: KubeObject, annotations: dict[str, str | None]) -> None:
+        """Set annotations of an object; None takes one away."""
+        self.client.patch(
+            type(found), found.name, found.namespace, MergePatch({"metadata": {"annotations": annotations}})
+        )
+
     def taint(self, *taints: JsonObject, machine: str = "m") -> None:
         """Somebody else puts taints on a node, or takes all away that are not ours or Kubernetes' conditions'."""
         kept = [taint.to_json() for taint in self.node(machine).spec.taints if taint.key.startswith(names.GROUP)]
