@@ -87,12 +87,14 @@ def test_a_session_is_counted_in_writes_that_are_made_anyway_and_no_counter_fall
     assert (last["on_seconds_total"], last["power_watts declared"]) == (on, 4)
     assert last.get("energy_joules_total measured", 0) == (measured or 0)
     assert last["cost_total EUR"] == pytest.approx(used.cost, abs=1e-5)
-    for write in cluster.writes():
-        if write.name == "m" and write.subresource == "status":
-            changed = {
-                key for key, value in write.after["status"].items() if write.before.get("status", {}).get(key) != value
-            }
-            assert "energy" not in changed or changed & {"phase", "powerState"}
+    changes = [
+        {key for key, value in write.after["status"].items() if write.before.get("status", {}).get(key) != value}
+        for write in cluster.writes()
+        if write.name == "m" and write.subresource == "status"
+    ]
+    bookings = [changed for changed in changes if "energy" in changed]
+    assert bookings
+    assert [changed for changed in bookings if not changed & {"phase", "powerState"}] == []
     cluster.restart()
     assert scrape(cluster)["on_seconds_total"] == 0
 
