@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from dataclasses import asdict
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
+from pydantic.alias_generators import to_camel
 from rich.console import Console
 
 from homelab_api.meta import format_time
@@ -16,7 +18,7 @@ from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, co
 from homelab_autoscaler.cli.energy_table import claims_table, periods_table
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.facts.energy import Period
-from homelab_autoscaler.facts.energy_report import EnergyReport
+from homelab_autoscaler.facts.energy_statement import EnergyStatement
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -58,7 +60,7 @@ def energy(
         slots = [find_slot(client, slot, where)] if slot else client.list(Node, where).items
         claims = client.list(NodeClaim, where).items if by in {None, By.CLAIM} else []
         chosen = [one for one in slots if not group or one.group == group]
-        report = EnergyReport.of(chosen, groups, claims, clock.now(), periods)
+        report = EnergyStatement.of(chosen, groups, claims, clock.now(), periods)
     for warning in report.warnings:
         typer.echo(f"warning: {warning}", err=True)
     shown = [by] if by else [kind for kind in By if not (slot and kind is By.GROUP)]
@@ -75,7 +77,7 @@ def energy(
         Console().print(*(tables[kind] for kind in shown))
 
 
-def _document(report: EnergyReport, shown: list[By]) -> JsonObject:
+def _document(report: EnergyStatement, shown: list[By]) -> JsonObject:
     lists = {
         By.MACHINE: [_entry(*named) for named in report.machines.items()],
         By.GROUP: [_entry(*named) for named in report.groups.items()],
@@ -100,21 +102,11 @@ def _entry(name: str, used: Energy) -> JsonObject:
 
 
 def _figures(figures: Figures) -> JsonObject:
-    return {
-        "onHours": _rounded(figures.on_hours),
-        "unknownHours": _rounded(figures.unknown_hours),
-        "kwh": _rounded(figures.kwh),
-        "source": figures.source,
-        "partial": figures.partial,
-        "cost": _rounded(figures.cost),
-        "savedKWh": _rounded(figures.saved_kwh),
-        "savedCost": _rounded(figures.saved_cost),
-        "currency": figures.currency,
-    }
+    return {to_camel(name): _rounded(value) for name, value in asdict(figures).items()}
 
 
-def _rounded(value: float | None) -> float | None:
-    return None if value is None else round(value, 6)
+def _rounded(value: object) -> object:
+    return round(value, 6) if isinstance(value, float) else value
 
 
 app = single(energy)

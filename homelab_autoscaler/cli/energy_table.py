@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from homelab_autoscaler.facts.energy import Energy, Figures
-    from homelab_autoscaler.facts.energy_report import ClaimRow
+    from homelab_autoscaler.facts.energy_statement import ClaimRow
 
 _PERIODS: Final = {Period.TODAY: "today", Period.WEEK: "7 days", Period.MONTH: "31 days"}
 _FIGURES: Final = ("HOURS\nON", "HOURS\nUNKNOWN", "KWH", "SOURCE", "COST", "SAVED\nKWH", "SAVED")

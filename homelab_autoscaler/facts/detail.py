@@ -15,7 +15,7 @@ from homelab_autoscaler.facts.energy import of_last_claim
 from homelab_autoscaler.facts.explanation import commands, explained, job_state
 from homelab_autoscaler.facts.past import boots, transitions
 from homelab_autoscaler.facts.report import ClaimReport, Detail, JobReport
-from homelab_autoscaler.facts.reporting import DECIDING, claim_report, energy_of, machine_report, use
+from homelab_autoscaler.facts.reporting import DECIDING, claim_report, energy_of, machine_report
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse, Pulse
 from homelab_autoscaler.lifecycle.scope import SlotScope, accountable, recorded_node_name
 from homelab_autoscaler.lifecycle.scopes import read_pulse
@@ -130,5 +130,5 @@ def _claims(machine: Machine) -> Iterator[ClaimReport]:
             requested_at=last.requested_at,
             deadline_at=None,
             expires_at=None,
-            energy=use(of_last_claim(last, machine.group)),
+            energy=of_last_claim(last, machine.group),
         )

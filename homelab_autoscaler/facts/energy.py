@@ -11,6 +11,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.energy import DAYS_KEPT, Draw, EnergySource
+from homelab_autoscaler.facts.shape import Shape
 from homelab_autoscaler.phase.stretch import (
     JOULES_PER_KWH,
     Stretch,
@@ -48,26 +49,23 @@ class Period(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Figures:
-    """What was used in some time.
-
-    Attributes:
-        unknown_hours: in which nobody knew whether the machine was on: neither on nor saved.
-        source: of `kwh` and `cost`; None when `kwh` is.
-        saved_kwh: against a machine that idles instead of being off; always from declared watts.
-        currency: of `cost` and `saved_cost`; None without a price, and for a sum of different ones.
-        partial: `kwh` leaves out hours on, or machines, whose energy is not known.
-    """
+class Figures(Shape):
+    """What was used in some time."""
 
     on_hours: float | None = None
     unknown_hours: float | None = None
+    """In which nobody knew whether the machine was on: neither on nor saved."""
     kwh: float | None = None
-    source: EnergySource | None = None
+    source: str | None = None
+    """Of kwh and cost: measured, declared or mixed."""
     cost: float | None = None
     saved_kwh: float | None = None
+    """Against a machine that idles instead of being off; from declared watts."""
     saved_cost: float | None = None
     currency: str | None = None
+    """Null without a price, and for a sum of different ones."""
     partial: bool = False
+    """Hours or machines whose energy is not known are left out."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,36 +7,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Annotated
 
-from pydantic import ConfigDict, Field
-from pydantic.alias_generators import to_camel
+from pydantic import Field
 
-
-class Shape:
-    """How fields are named and described on the wire."""
-
-    __slots__ = ()
-    __pydantic_config__ = ConfigDict(
-        alias_generator=to_camel, use_attribute_docstrings=True, json_schema_serialization_defaults_required=True
-    )
-
-
-@dataclass(frozen=True, slots=True)
-class Use(Shape):
-    """What was used in some time."""
-
-    on_hours: float | None
-    unknown_hours: float | None
-    """In which nobody knew whether the machine was on: neither on nor saved."""
-    kwh: float | None
-    source: str | None
-    """Of kwh and cost: measured, declared or mixed."""
-    cost: float | None
-    saved_kwh: float | None
-    """Against a machine that idles instead of being off; from declared watts."""
-    saved_cost: float | None
-    currency: str | None
-    partial: bool
-    """Hours or machines whose energy is not known are left out."""
+from homelab_autoscaler.facts.energy import Figures
+from homelab_autoscaler.facts.shape import Shape
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,9 +23,9 @@ class EnergyReport(Shape):
     """Since the record began. It never falls while its slots exist."""
     time_zone: str | None
     """Whose midnight begins a day; null for a sum over different ones."""
-    today: Use
-    last_7_days: Use
-    last_31_days: Use
+    today: Figures
+    last_7_days: Figures
+    last_31_days: Figures
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +83,7 @@ class ClaimReport(Shape):
     deadline_at: datetime | None
     """By when its boot has to be done; null once that is over."""
     expires_at: datetime | None
-    energy: Use
+    energy: Figures
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from homelab_autoscaler.claim.standstill import standstill
 from homelab_autoscaler.facts.energy import Energy, Figures, Period, of_claim, of_slot
 from homelab_autoscaler.facts.past import band
 from homelab_autoscaler.facts.refusals import refusals
-from homelab_autoscaler.facts.report import ClaimReport, EnergyReport, MachineReport, ScheduleReport, Use
+from homelab_autoscaler.facts.report import ClaimReport, EnergyReport, MachineReport, ScheduleReport
 from homelab_autoscaler.facts.snapshot import only_watched
 from homelab_autoscaler.facts.why import slot_view
 from homelab_autoscaler.lifecycle import words
@@ -88,7 +88,7 @@ def claim_report(claim: NodeClaim, machine: Machine) -> ClaimReport:
         requested_at=claim.spec.requested_at,
         deadline_at=claim.spec.deadline_at if in_boot_window(claim) else None,
         expires_at=claim.spec.expires_at,
-        energy=use(of_claim(claim, machine.slot, machine.group, machine.at)),
+        energy=of_claim(claim, machine.slot, machine.group, machine.at),
     )
 
 
@@ -114,20 +114,5 @@ def energy_of(machine: Machine) -> Energy:
 
 def energy_report(energy: Energy) -> EnergyReport:
     """Of figures for all three periods."""
-    today, week, month = (use(energy.periods[period]) for period in (Period.TODAY, Period.WEEK, Period.MONTH))
+    today, week, month = (energy.periods[period] for period in (Period.TODAY, Period.WEEK, Period.MONTH))
     return EnergyReport(energy.watts_now, energy.kwh_total, energy.time_zone, today, week, month)
-
-
-def use(figures: Figures) -> Use:
-    """The figures in the shape that is promised to stay."""
-    return Use(
-        on_hours=figures.on_hours,
-        unknown_hours=figures.unknown_hours,
-        kwh=figures.kwh,
-        source=figures.source,
-        cost=figures.cost,
-        saved_kwh=figures.saved_kwh,
-        saved_cost=figures.saved_cost,
-        currency=figures.currency,
-        partial=figures.partial,
-    )

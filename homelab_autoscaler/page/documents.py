@@ -8,7 +8,8 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, TypeAdapter
 from pydantic.json_schema import GenerateJsonSchema
 
-from homelab_autoscaler.facts.report import Detail, PoolReport, Shape
+from homelab_autoscaler.facts.report import Counts, Detail, PoolReport
+from homelab_autoscaler.facts.shape import Shape
 from homelab_autoscaler.page.recent import RecentEvent
 
 
@@ -25,16 +26,9 @@ class Document(Shape):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Summary(Document):
-    """GET /api/v1/summary: numbers, and no names. They mean what they do in Counts, EnergyReport and Use."""
+class Summary(Counts, Document):
+    """GET /api/v1/summary: numbers, and no names. They mean what they do in EnergyReport and Figures."""
 
-    machines: int
-    on: int | None
-    off: int | None
-    wanted: int | None
-    free: int | None
-    exhausted: int
-    reclaimed: int
     refusing: int | None
     watts: float | None
     kwh_today: float | None

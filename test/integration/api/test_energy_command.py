@@ -42,7 +42,7 @@ def test_machines_pools_and_claims_are_told_as_tables_and_as_json(api, home, con
     (new, old), (rack,), (claim,) = told["machines"], told["groups"], told["claims"]
     assert [old[period]["kwh"] for period in ("last7Days", "last31Days")] == [1, 2]
     assert (new["today"]["kwh"], old["energyKWhTotal"], old["timeZone"]) == (None, 3, "UTC")
-    assert [rack["last31Days"][key] for key in ("cost", "source", "partial", "savedKWh")] == [1, "measured", True, 0]
+    assert [rack["last31Days"][key] for key in ("cost", "source", "partial", "savedKwh")] == [1, "measured", True, 0]
     assert (claim["name"], claim["cost"]) == ("gone", 0.5)
 
     shown = run()

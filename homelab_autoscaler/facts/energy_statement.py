@@ -30,7 +30,7 @@ class ClaimRow(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class EnergyReport:
+class EnergyStatement:
     """Figures as of one instant.
 
     Attributes:
@@ -53,7 +53,7 @@ class EnergyReport:
         claims: Iterable[NodeClaim],
         now: datetime,
         periods: Sequence[Period],
-    ) -> EnergyReport:
+    ) -> EnergyStatement:
         """The report on these slots; pools and claims of others are left out."""
         pools = {group.name: group for group in groups}
         own, members = defaultdict(list), defaultdict(list)
