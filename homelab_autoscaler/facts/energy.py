@@ -18,7 +18,7 @@ from homelab_autoscaler.phase.stretch import (
     absences_of,
     counted,
     declared,
-    in_doubt,
+    may_be_on,
     midnight,
     second,
     source_of,
@@ -144,7 +144,7 @@ def _certain(slot: Node, record: EnergyRecord, now: datetime) -> Stretch:
 
 def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
     state = record.open.state
-    return None if state is Draw.OFF and in_doubt(slot) else declared(slot, state)[0]
+    return None if state is Draw.OFF and may_be_on(slot) else declared(slot, state)[0]
 
 
 def _figures(tally: Tally, tariff: Tariff, *, rated: bool) -> Figures:

@@ -94,9 +94,8 @@ class Stretch:
         """The open stretch up to `end`. Watts that were first declared during it count for all of it."""
         watts = declared(slot, opened.state) if opened.watts is None else (opened.watts, opened.saved_watts)
         blind = [(second(gap.start), second(gap.until)) for gap in away]
-        if opened.state is Draw.OFF:
-            doubts = in_doubt(slot), _since(slot, SlotCondition.POWER_MISMATCH)
-            blind += [(second(doubt), end) for doubt in doubts if doubt is not None]
+        if opened.state is Draw.OFF and (since := may_be_on(slot)):
+            blind.append((second(since), end))
         return cls(min(second(opened.start), end), end, opened.state, *watts, blind=tuple(sorted(blind)))
 
     def tally(self, start: int | None = None, end: int | None = None) -> Tally:
@@ -136,6 +135,11 @@ class Stretch:
 def in_doubt(slot: Node) -> datetime | None:
     """Since when it is not known whether the machine is on; None if that is known."""
     return _since(slot, SlotCondition.POWER_UNKNOWN)
+
+
+def may_be_on(slot: Node) -> datetime | None:
+    """Since when a slot that reports off is not believed: its shutdown is unproven, or its device contradicts."""
+    return min(filter(None, (in_doubt(slot), _since(slot, SlotCondition.POWER_MISMATCH))), default=None)
 
 
 def _since(slot: Node, kind: SlotCondition) -> datetime | None:

@@ -134,4 +134,5 @@ def test_a_machine_that_may_be_on_saves_nothing(doubt):
     body = turned(new(idle=1000), Draw.OFF, NOON).to_json()
     said = {"type": doubt, "status": "True", "reason": "Said", "lastTransitionTime": (NOON + HOUR).isoformat()}
     body["status"]["conditions"] = [said]
-    assert of_slot(Node.from_json(body), None, NOON + 4 * HOUR).periods[Period.TODAY].saved_kwh == 1
+    used = of_slot(Node.from_json(body), None, NOON + 4 * HOUR)
+    assert (used.periods[Period.TODAY].saved_kwh, used.watts_now) == (1, None)
