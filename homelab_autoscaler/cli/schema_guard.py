@@ -59,10 +59,7 @@ class SchemaGuard:
 
     def run(self, stop: StopSignal) -> None:
         """Look again and again until `stop` is set; raises as `check_again`."""
-        while True:
-            self._clock.sleep(self._every, stop)
-            if stop.is_set():
-                return
+        while not self._clock.sleep(self._every, stop):
             self.check_again()
 
     def _look(self) -> None:

@@ -12,14 +12,11 @@ from homelab_autoscaler.cli.app import single
 from homelab_autoscaler.cli.cluster import KINDS
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, connected
 from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.facts.snapshot import list_if_served
 from homelab_autoscaler.install.roles import MANAGER
-from homelab_autoscaler.runtime import KindNotServedError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.runtime import Client
 
 _NAMED: Final = 20
 _WAYS_OUT: Final = """
@@ -57,7 +54,7 @@ def uninstall_check(
     Exit codes: 0 it can; 1 there is a slot, a live claim or an object with a finalizer, or it could not look.
     """
     with connected(kubeconfig, context) as (client, _, _):
-        left = [obj for obj in _everything(client, namespace) if _needs_manager(obj)]
+        left = [obj for kind in KINDS for obj in list_if_served(client, kind, namespace) if _needs_manager(obj)]
     if not left:
         typer.echo("nothing needs the manager any more: it can be uninstalled")
         return
@@ -68,14 +65,6 @@ def uninstall_check(
     for pools in sorted({obj.namespace for obj in left}):
         typer.echo(_WAYS_OUT.format(pools=pools, own=own_namespace, deployment=deployment))
     raise CommandError("the manager is still needed: nobody else switches these machines off, or lets these objects go")
-
-
-def _everything(client: Client, namespace: str | None) -> Iterator[KubeObject]:
-    for kind in KINDS:
-        try:
-            yield from client.list(kind, namespace).items
-        except KindNotServedError:
-            continue  # Its objects went with it.
 
 
 def _needs_manager(obj: KubeObject) -> bool:

@@ -62,7 +62,7 @@ def take(client: Client, namespace: str | None, clock: Clock | None = None) -> S
         nodes=tuple(client.list(CoreNode).items),
         jobs=tuple(client.list(Job, namespace).items),
         pods=tuple(client.list(Pod).items),
-        schedules=_known(client, ScheduledMachine, namespace),
+        schedules=list_if_served(client, ScheduledMachine, namespace),
         at=clock.now() if clock is not None else datetime.now(UTC),
         unread=frozenset({NodeReclaim}),
     )
@@ -77,11 +77,11 @@ def take_what_is_left(client: Client, namespace: str | None) -> Snapshot:
         ApiError: the server refused or did not answer.
     """
     return Snapshot(
-        groups=_known(client, Group, namespace),
-        slots=_known(client, Node, namespace),
-        claims=_known(client, NodeClaim, namespace),
+        groups=list_if_served(client, Group, namespace),
+        slots=list_if_served(client, Node, namespace),
+        claims=list_if_served(client, NodeClaim, namespace),
         nodes=tuple(client.list(CoreNode).items),
-        jobs=_known(client, Job, namespace),
+        jobs=list_if_served(client, Job, namespace),
         unread=frozenset({Pod, ScheduledMachine, NodeReclaim}),
     )
 
@@ -107,7 +107,7 @@ def cached(cache: Cache, now: datetime) -> Snapshot:
     )
 
 
-def _known(client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:
+def list_if_served(client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:
     """The objects of a kind; none where the server does not know it."""
     try:
         return tuple(client.list(kind, namespace).items)
