@@ -6,7 +6,8 @@ from collections import defaultdict
 from itertools import islice
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, find, settings
+from hypothesis import strategies as st
 
 from homelab_autoscaler.runtime.manager.process import rare_collections
 
@@ -21,6 +22,8 @@ LONG = 600
 @pytest.fixture(scope="session", autouse=True)
 def _rare_collections():
     """Thousands of collected tests are no garbage, and need not be searched for it again and again."""
+    # On its first use Hypothesis asks the collector who holds its generator, and warns if the holder is frozen.
+    find(st.booleans(), bool)
     with rare_collections():
         yield
 
