@@ -28,6 +28,8 @@ from homelab_simulation.demo.script import LEASE, OWN_NAMESPACE
 pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
 
 COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli"]
+STEP = 0.25
+STRAY = 'ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="rack-9"}'
 
 
 def fetch(port, path):
@@ -51,7 +53,9 @@ class Day:
         return [float(series["value"][1]) for series in self.ask("query", query=expression)["result"]]
 
     def ever(self, expression):
-        found = self.ask("query_range", query=expression, start=self.began, end=time.time(), step=0.25)["result"]
+        # A range ends with its last whole step: one more, or it would lack what `now` has just seen.
+        span = {"start": self.began, "end": time.time() + STEP, "step": STEP}
+        found = self.ask("query_range", query=expression, **span)["result"]
         return {number for series in found for _, value in series["values"] if math.isfinite(number := float(value))}
 
 
@@ -111,7 +115,7 @@ def day(tmp_path_factory):
         stray["metadata"]["labels"] = {}
         with connected(place["kubeconfig"]) as (client, _, _):
             client.create_json(Node, stray, pool.NAMESPACE)
-        eventually(lambda: day.now('ALERTS{slot="rack-9"}'), 120, what="the alert of the stray slot")
+        eventually(lambda: day.now(STRAY), 120, what="the alert of the stray slot")
         known = 'informer_store_objects{pod="standby",resource="nodes",group!=""} == 4'
         eventually(lambda: day.now(known), 120, what="the standby's caches")
         yield day
@@ -143,7 +147,7 @@ def test_every_rule_is_evaluated_and_only_the_stray_slot_is_an_alert(day):
     rules = [rule for group in day.ask("rules")["groups"] for rule in group["rules"]]
     assert {rule["name"]: rule["health"] for rule in rules} == {rule["alert"]: "ok" for rule in ALERTS.values()}
     assert not day.ever('ALERTS{alertstate="firing"}')
-    assert day.ever('ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="rack-9"}')
+    assert day.ever(STRAY)
 
 
 def test_the_page_of_metrics_is_what_the_manager_tells(day):
