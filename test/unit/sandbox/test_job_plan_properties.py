@@ -141,7 +141,6 @@ def test_pods_are_counted_once_and_the_end_is_final(actions, parallelism, comple
             cluster.settle()
         except CrashError:
             cluster.settle()
-        cluster.fuse = None
         status = cluster.job["status"]
         assert status.get("succeeded", 0) == cluster.ended["Succeeded"]
         assert status.get("failed", 0) >= cluster.ended["Failed"]
