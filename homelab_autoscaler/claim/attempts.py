@@ -62,6 +62,14 @@ _NO_NODE = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GATE_TIMEOUT, R
 """Ends of a boot whose machine did not become a usable node in time."""
 
 
+def undigested(claim: NodeClaim, last: LastClaim | None) -> bool:
+    """Whether the claim has ended, and later than the one of which its slot keeps a digest."""
+    if not claim.phase.terminal or (last is not None and last.uid == claim.uid):
+        return False
+    since = last.finished_at if last else None
+    return since is None or (claim.status.finished_at or since) > since
+
+
 def digest(claim: NodeClaim, before: LastClaim | None, *, in_return: bool = False) -> LastClaim:
     """What is kept of an ended claim on its slot, with the streak as it stands after this end.
 

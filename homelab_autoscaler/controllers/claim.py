@@ -29,7 +29,7 @@ from homelab_api.v2alpha1 import (
     Reason,
     SlotCondition,
 )
-from homelab_autoscaler.claim.attempts import digest, seed_attempt
+from homelab_autoscaler.claim.attempts import digest, seed_attempt, undigested
 from homelab_autoscaler.claim.deadlines import boot_window, expired, in_boot_window, overdue
 from homelab_autoscaler.claim.debt import settles
 from homelab_autoscaler.claim.ends import end_reason
@@ -362,19 +362,11 @@ class ClaimReconciler:
     # --- ended --------------------------------------------------------------------------------------------------
 
     def _ended(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        digested = self._keep(scope, claim)
+        if claim in _undigested(scope):
+            self._digest(scope.slot, claim)
         if claim.committed:
             return self._let_go(scope, claim)
-        if not digested or claim.marked:
-            return None
-        return self._collect(scope, claim)
-
-    def _keep(self, scope: SlotScope, claim: NodeClaim) -> bool:
-        """Digest the claim unless a newer end, or a live claim, makes its story obsolete. True when nothing is left."""
-        if claim not in _undigested(scope):
-            return True
-        self._digest(scope.slot, claim)
-        return True
+        return None if claim.marked else self._collect(scope, claim)
 
     def _digest(self, slot: Node, claim: NodeClaim) -> Node:
         kept = digest(claim, slot.status.last_claim, in_return=asked_in_return(claim, slot))
@@ -549,15 +541,6 @@ def _stripped(scope: SlotScope, claim: NodeClaim) -> bool:
 
 def _undigested(scope: SlotScope) -> list[NodeClaim]:
     """Ended claims newer than the digest. None while a claim is live that was seeded after them."""
-    last = scope.slot.status.last_claim
-    seeded = [claim for claim in scope.claims if claim.live and claim.status.attempt]
-    if seeded:
+    if any(claim.live and claim.status.attempt for claim in scope.claims):
         return []
-    since = last.finished_at if last else None
-    return [
-        claim
-        for claim in scope.claims
-        if claim.phase.terminal
-        and (last is None or claim.uid != last.uid)
-        and (since is None or (claim.status.finished_at or since) > since)
-    ]
+    return [claim for claim in scope.claims if undigested(claim, scope.slot.status.last_claim)]

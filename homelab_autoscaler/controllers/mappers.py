@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.claim.attempts import undigested
 from homelab_autoscaler.claim.job_identity import slot_name
 from homelab_autoscaler.lifecycle.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.scopes import (
@@ -78,7 +79,7 @@ class Mappers:
     # --- to claims ------------------------------------------------------------------------------------------------
 
     def claims_of_slot(self, slot: Node) -> list[Request]:
-        """Every claim that names a slot."""
+        """The claims of a slot."""
         return self._claims_of([Request(slot.namespace, slot.name)])
 
     def claims_of_node(self, node: CoreNode) -> list[Request]:
@@ -173,8 +174,14 @@ class Mappers:
         ]
 
     def _claims_of(self, slots: list[Request]) -> list[Request]:
-        return [
-            Request(claim.namespace, claim.name)
-            for slot in slots
-            for claim in self._claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
-        ]
+        """Not those that only wait to be collected: each has its timer, and a busy slot has dozens of them."""
+        woken = []
+        for request in slots:
+            slot = self._slots.get(request.name, request.namespace)
+            last = slot.status.last_claim if slot else None
+            woken += [
+                Request(claim.namespace, claim.name)
+                for claim in self._claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
+                if claim.live or claim.committed or undigested(claim, last)
+            ]
+        return woken

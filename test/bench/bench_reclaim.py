@@ -178,9 +178,9 @@ class Office(ObservedCluster):
         until(self._serves, every=0.2)
         revision = self.revision()
         self._mark(workstation.NAME, dict(zip(MARKS, ("true", "bench", datetime.now(UTC).isoformat()), strict=True)))
+        until(self._held, every=0.2)  # the log of writes is read afterwards: that costs the server something
         asked = next(write for write in self.writes(revision, "nodes") if write["agent"] == "bench")
         begun = datetime.fromisoformat(asked["time"]).timestamp()
-        until(self._held, every=0.2)  # the log of writes is read once: with 30 pods it costs the server something
         with contextlib.redirect_stdout(io.StringIO()):
             give_back(workstation.NAME, kubeconfig=str(self.directory / "kubeconfig"), namespace=pool.NAMESPACE)
         return {step: at - begun for step, at in self._steps(revision).items()}

@@ -50,5 +50,23 @@ def test_when_the_window_has_passed_the_slot_says_so_and_that_is_the_only_write(
         assert cluster.slot().status.activations_total == 1
 
 
+def test_claims_that_are_over_cost_no_pass_when_their_slot_changes_and_are_collected_all_the_same(cluster):
+    """Else a machine's owner waits the longer, the more often it was claimed in the last hour."""
+    cluster.machine()
+    over = [cluster.ready()]
+    for number in range(5):
+        over.append(cluster.claim_by_hand(f"newer-{number}"))
+        cluster.run(10)
+    cluster.unclaim(over.pop())
+    cluster.until("free", lambda: at_rest(cluster))
+    assert {cluster.phase(claim) for claim in over} == {"failed"}
+    before = cluster.operator.passes["claim"]
+    cluster.annotate(cluster.slot(), {"note": "touched"})
+    cluster.run(1)
+    assert cluster.operator.passes["claim"] == before
+    cluster.run(Settings().claim_ttl)
+    assert {cluster.phase(claim) for claim in over} == {"gone"}
+
+
 def _ours(write):
     return write.user.startswith("system:serviceaccount:homelab:")

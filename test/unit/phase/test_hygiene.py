@@ -49,6 +49,7 @@ PERMITTED_REPORTS = {
     "claim/availability.py": {"last_claim": "exhaustion"},
     "claim/names.py": {"last_claim": "the name of the next claim is derived from the last one's uid"},
     "controllers/claim.py": {"last_claim": "the digest's own writer; the seed of an attempt"},
+    "controllers/mappers.py": {"last_claim": "a claim that is digested is not woken for its digest"},
     "controllers/slot.py": {
         "conditions": "a fault that is already reported is not published again",
         "*": "handed to phase.history",
