@@ -51,7 +51,8 @@ def freeze(
             lasts = known is not None and known.lasts(now)
             since = known.since if known is not None and lasts and known.since else now.replace(microsecond=0)
             write(client, group, Freeze(end, since, reason).text())
-            typer.echo(f'pool "{group.name}" is frozen until {end.astimezone():%a %H:%M %Z}, for {distance(end - now)}')
+            span = f"until {end.astimezone():%a %d %b %H:%M %Z}, for {distance(end - now)}"
+            typer.echo(f'pool "{group.name}" is frozen {span}')
         under_way = _under_way(client, groups, where)
     if under_way:
         typer.echo(f"released before, and still running: Job {', '.join(under_way)}", err=True)

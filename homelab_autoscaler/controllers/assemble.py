@@ -628,7 +628,13 @@ def _build_reclaim_controllers(manager: Manager, settings: Settings, options: As
         protection=engine.protection,
     )
     leaving = Leaving(
-        client=client, jobs=engine.jobs, locks=engine.locks, options=options.jobs, pool_nodes=engine.pool_nodes
+        client=client,
+        jobs=engine.jobs,
+        pods=engine.pods,
+        recorder=recorder,
+        locks=engine.locks,
+        options=options.jobs,
+        pool_nodes=engine.pool_nodes,
     )
     known = engine.reclaims
     reclaims = ReclaimReconciler(

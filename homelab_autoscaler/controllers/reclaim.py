@@ -87,7 +87,7 @@ class ReclaimReconciler:
                 return Result()
             marks = {names.ANNOTATION_CLOSED_NODE: scope.node_name}
             reclaim = self._finalizers(reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], marks)
-        if scope.node is not None and (why := self._protection.of(scope.node, scope.slot)):
+        if scope.node is not None and (why := scope.foreign or self._protection.of(scope.node, scope.slot)):
             return self._protected(scope, reclaim, why)
         if not scope.carried_out(reclaim):
             return self._eject(scope, reclaim)
@@ -160,7 +160,7 @@ class ReclaimReconciler:
         return Result()
 
     def _protected(self, scope: SlotScope, reclaim: NodeReclaim, why: str) -> Result:
-        """A machine that the cluster stands on holds, and is not ejected."""
+        """A machine that the cluster stands on, or that a slot of another namespace has, holds, and is not ejected."""
         if reclaim.marked:
             self._let_go(reclaim)
             return Result()

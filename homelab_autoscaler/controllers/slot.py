@@ -401,6 +401,10 @@ class SlotReconciler:
         seeded = 0 < owner.status.attempt <= self._settings.max_attempts
         if not seeded or overdue(owner, scope.now) or expired(owner, scope.now) or self._stands_still(scope, this):
             return
+        if scope.node is not None and self._renamed(scope) and not scope.proven_off:
+            # The boot would fail, and its shutdown would hit pods on a node that nobody has drained.
+            this.again(scope.now + timedelta(seconds=self._settings.monitor_poll))
+            return
         self._refusals.pod_awaited()
         rests = self._refusals.resting(Place(*scope.key), scope.now)
         if rests is not None:
@@ -412,6 +416,9 @@ class SlotReconciler:
         with self._turns.turn(scope, owner):
             this.again(self._boot.begin(scope, owner))
         self._operations.ensure(*scope.key)
+
+    def _renamed(self, scope: SlotScope) -> Condition | None:
+        return slot_checks.renamed(scope, lambda name: self._slots.by_index(INDEX_NODE_NAME, name))
 
     def _stop(self, scope: SlotScope, this: _Pass, read_at: float) -> None:
         if scope.owner is None and not scope.which.wrong and self._wait_before_first_stop(scope, this, read_at):
@@ -614,7 +621,7 @@ class SlotReconciler:
         if scope.which.wrong:
             self._say_fault(scope, told[0])
         changes = [*this.conditions, *slot_checks.standing(scope, self._settings, self._policy), *told]
-        renamed = slot_checks.renamed(scope, lambda name: self._slots.by_index(INDEX_NODE_NAME, name))
+        renamed = self._renamed(scope)
         if renamed is not None and all(entry.type != renamed.type for entry in changes):
             changes.append(renamed)
         changes += self._turns.differing(scope.slot)

@@ -16,6 +16,7 @@ from homelab_autoscaler.facts.explanation import commands, explained, job_state
 from homelab_autoscaler.facts.past import boots, transitions
 from homelab_autoscaler.facts.report import ClaimReport, Detail, JobReport
 from homelab_autoscaler.facts.reporting import DECIDING, claim_report, energy_of, machine_report
+from homelab_autoscaler.lifecycle.pod_trouble import without_arguments
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse, Pulse
 from homelab_autoscaler.lifecycle.scope import SlotScope, accountable, recorded_node_name
 from homelab_autoscaler.lifecycle.scopes import read_pulse
@@ -102,7 +103,7 @@ class Details:
         if not end and failed is not None:
             end = failed.message or failed.reason
         started = job.status.start_time or job.metadata.creation_timestamp
-        return JobReport(job.name, job_type(job), job_state(job, machine.slot), started, end or None)
+        return JobReport(job.name, job_type(job), job_state(job, machine.slot, machine.reclaim), started, end or None)
 
     def _read_last_words(self, namespace: str, uid: str) -> str:
         pods = self._client.list(Pod, namespace, label_selector=f"controller-uid={uid}").items
@@ -111,7 +112,7 @@ class Details:
             for told in (*pod.status.container_statuses, *pod.status.init_container_statuses):
                 if told.terminated is not None:
                     code, message = told.terminated
-                    return readable(message.strip().partition("\n")[0], _LINE) or f"exit code {code}"
+                    return readable(without_arguments(message).strip().partition("\n")[0], _LINE) or f"exit code {code}"
         return ""
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import readable
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase, Node
+from homelab_api.v2alpha1 import ClaimPhase, Node, NodeReclaim, ReclaimCondition
 from homelab_autoscaler.claim.attempts import exhausted, exhausted_until
 from homelab_autoscaler.claim.deadlines import in_boot_window
 from homelab_autoscaler.claim.job_identity import job_type
@@ -73,7 +73,7 @@ def explained(scope: SlotScope, settings: Settings, hours: str = "", closed: Clo
             _fires(scope, operation) if operation else f"nothing{_held_up(scope, found.operation is not None)}",
         ),
         *(("owed", text) for text in _owed(scope)),
-        *(("job", f"{job.name} ({job_type(job)}): {job_state(job, scope.slot)}") for job in scope.jobs),
+        *(("job", f"{job.name} ({job_type(job)}): {job_state(job, scope.slot, scope.reclaim)}") for job in scope.jobs),
         *(("condition", f"{entry.type}: {entry.message or entry.reason}") for entry in _conditions(scope)),
     )
     return [
@@ -138,11 +138,12 @@ def _held_up(scope: SlotScope, wanted: bool) -> str:  # noqa: FBT001 - one calle
     return ": an operation of the slot is not over yet"
 
 
-def job_state(job: Job, slot: Node) -> str:
+def job_state(job: Job, slot: Node, reclaim: NodeReclaim | None) -> str:
     """How far a Job is, in a word or a few."""
     if job.finished:
         return "succeeded" if job.succeeded else "failed"
-    if any(one.reason == events.JOB_CANNOT_START and job.name in one.message for one in slot.status.conditions):
+    said = (*slot.status.conditions, *_not_left(reclaim))
+    if any(one.reason == events.JOB_CANNOT_START and job.name in one.message for one in said):
         return "cannot start"
     return "waits for its release" if job.suspended else "runs"
 
@@ -152,7 +153,12 @@ def _conditions(scope: SlotScope) -> list[Condition]:
     quiet = {"Observed", "Usable", "Autoscaler", "Ready", "MachineCommitted", "MachineObservedOff"}
     # What slot and claim both say is told once.
     once = {(one.type, one.message): one for one in entries if one.status == "True" and one.type not in quiet}
-    return list(once.values())
+    return [*once.values(), *_not_left(scope.reclaim)]
+
+
+def _not_left(reclaim: NodeReclaim | None) -> list[Condition]:
+    said = reclaim.status.conditions if reclaim else []
+    return [one for one in said if (one.type, one.status) == (ReclaimCondition.LEFT_CLUSTER, "False")]
 
 
 def _waits(scope: SlotScope, settings: Settings) -> list[Line]:

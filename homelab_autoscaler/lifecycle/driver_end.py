@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.jobs import template_annotations
+from homelab_autoscaler.lifecycle.pod_trouble import NOT_FOUND
 from homelab_autoscaler.power.order import CONTAINER, NOBODY_THERE, SENT_NOTHING, Way
 
 if TYPE_CHECKING:
@@ -45,12 +46,14 @@ class DriverEnd:
 
 
 def driver_end(job: Job, pod: Pod) -> DriverEnd | None:
-    """How the pod's power driver ended; None while it runs, and for a script, whose codes mean nothing to us."""
+    """How the pod's power driver ended; None until it has run, and for a script, whose codes mean nothing to us."""
     if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
         return None
     told = (*pod.status.container_statuses, *pod.status.init_container_statuses)
-    ended = next((entry.terminated for entry in told if entry.name == CONTAINER and entry.terminated), None)
-    if ended is None:
+    driver = next((entry for entry in told if entry.name == CONTAINER), None)
+    if driver is None or driver.terminated is None:
         return None
-    code, message = ended
+    code, message = driver.terminated
+    if driver.end_reason == NOT_FOUND:
+        return DriverEnd(code, "") if driver.ever_started else None
     return DriverEnd(code, "".join(c for c in message if c.isprintable())[:_LONGEST])

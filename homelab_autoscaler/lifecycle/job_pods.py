@@ -186,16 +186,22 @@ class JobPods:
         return Ran.MAYBE if verdict is Ran.OPEN and now >= ended + self.wait else verdict
 
     def words(self, job: Job) -> str:
-        """Why the Job failed, as its power driver says; "" if that did not speak. To be asked after `ran`."""
+        """What the Job's power driver said last; "" if that did not speak. To be asked after `ran`."""
+        return next((end.words for end in self._spoken(job)), "")
+
+    def complaint(self, job: Job) -> str:
+        """The same, of a driver that failed: one that did its work does not know why a step after it did not."""
+        return next((end.words for end in self._spoken(job) if end.code), "")
+
+    def _spoken(self, job: Job) -> list[DriverEnd]:
         with self._lock:
-            seen = self._seen.get(job.uid)
-        ends = [sight.driver.words for sight in seen.pods.values() if sight.driver] if seen else []
-        return next((words for words in ends if words), "")
+            sights = self._seen.get(job.uid, _Seen()).pods.values()
+            return [sight.driver for sight in sights if sight.driver and sight.driver.words]
 
     def failure(self, job: Job, verdict: str, ran: Ran) -> str:
         """Why the Job failed: its driver's words, else `verdict` with those about its pod. To be asked after `ran`."""
         parts = (self.trouble(job), verdict, "no container of it ever ran" if ran is Ran.NEVER else "")
-        why = self.words(job) or "; ".join(part for part in parts if part)
+        why = self.complaint(job) or "; ".join(part for part in parts if part)
         return f"Job {job.name}: {why}" if why else f"Job {job.name} failed"
 
     def driver_end(self, job: Job) -> DriverEnd | None:

@@ -139,7 +139,9 @@ class ShutdownEnd:
         if scope.now < until:
             return until
         self._jobs.delete(job)
-        self._finish(scope, job, Event.JOB_TIMEOUT, f"Job {job.name} did not finish within {format_duration(limit)}")
+        words = self._pods.trouble(job)
+        text = f"Job {job.name} did not finish within {format_duration(limit)}{f': {words}' if words else ''}"
+        self._finish(scope, job, Event.JOB_TIMEOUT, text, lambda ledger, at: ledger.ended(at, said=words))
         return None
 
     def _ended(self, scope: SlotScope, job: Job) -> datetime | None:
@@ -155,7 +157,7 @@ class ShutdownEnd:
         failure = job.condition("Failed")
         timed_out = failure is not None and failure.reason == "DeadlineExceeded"
         text = self._pods.failure(job, failure.message if failure else "", ran)
-        words = self._pods.words(job) or self._pods.trouble(job)
+        words = self._pods.complaint(job) or self._pods.trouble(job)
         idle, nobody = ran is Ran.NEVER, self._pods.nobody(job)
         event = Event.JOB_TIMEOUT if timed_out else Event.JOB_FAILED
         self._finish(scope, job, event, text, lambda ledger, at: ledger.ended(at, idle=idle, nobody=nobody, said=words))

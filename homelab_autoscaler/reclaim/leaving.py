@@ -17,6 +17,7 @@ from homelab_api.v2alpha1 import NodeReclaim, ReclaimCondition
 from homelab_autoscaler.claim import annotated
 from homelab_autoscaler.claim.job_identity import job_type
 from homelab_autoscaler.claim.names import job_name
+from homelab_autoscaler.lifecycle import events, waits
 from homelab_autoscaler.lifecycle.job_spec import build_job
 from homelab_autoscaler.lifecycle.jobs import template_annotations
 from homelab_autoscaler.lifecycle.power_command import PowerCommand
@@ -29,11 +30,12 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.job_pods import JobPods
     from homelab_autoscaler.lifecycle.job_spec import JobOptions
     from homelab_autoscaler.lifecycle.jobs import Jobs
     from homelab_autoscaler.lifecycle.lock import Locks
     from homelab_autoscaler.lifecycle.scope import SlotScope
-    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.runtime import Client, EventRecorder
 
 _TRIES: Final = 3
 _PAUSE: Final = timedelta(minutes=1)
@@ -47,7 +49,7 @@ class Left:
 
     Attributes:
         conditions: of the NodeReclaim.
-        again_at: when the next try is due; None if an event will tell.
+        again_at: when the next try or look is due; None if an event will tell.
     """
 
     conditions: tuple[Condition, ...] = ()
@@ -62,12 +64,16 @@ class Leaving:
         *,
         client: Client,
         jobs: Jobs,
+        pods: JobPods,
+        recorder: EventRecorder,
         locks: Locks,
         options: JobOptions,
         pool_nodes: Callable[[], Sequence[str]],
     ) -> None:
         self._client = client
         self._jobs = jobs
+        self._pods = pods
+        self._events = recorder
         self._locks = locks
         self._options = options
         self._pool_nodes = pool_nodes
@@ -87,11 +93,11 @@ class Leaving:
             self._note(reclaim, _DONE)
             return Left((condition(ReclaimCondition.LEFT_CLUSTER, True, "Left"),))
         if tries >= _TRIES:
-            text = f"Job {name} failed, and so did {tries - 1} before it: the machine may still be in the cluster"
-            return Left((condition(ReclaimCondition.LEFT_CLUSTER, False, "GivenUp", text),))
+            return self._give_up(reclaim, name, job, tries)
         due = (ended_at(job) or scope.now) + _PAUSE if job is not None else scope.now
         if scope.now < due:
-            return Left(again_at=due)
+            text = f"Job {name} failed{self._cause(job)}, and is tried again"
+            return Left((condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", text),), due)
         said = str(tries + 1)
         self._note(reclaim, said)
         name = job_name(scope.slot.name, f"reclaim-{reclaim.uid[:8]}-{said}", scope.slot.uid)
@@ -104,7 +110,29 @@ class Leaving:
             return self._release(scope, reclaim, job, tries)
         if job.suspended:  # Somebody stopped it: it would stay so, and every other Job of the slot wait for it.
             self._jobs.delete(job)
-        return Left((condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs"),))
+        why, again = self._pods.hindrance(job, scope.now)
+        if not why:
+            return Left((condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs"),), again)
+        text = waits.job_cannot_start(job.name, why).message
+        said = condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
+        if all(known.message != said.message for known in reclaim.status.conditions):
+            self._events.event(scope.slot, "Warning", events.JOB_CANNOT_START, text)
+        return Left((said,), again)
+
+    def _give_up(self, reclaim: NodeReclaim, name: str, job: Job | None, tries: int) -> Left:
+        """Said once: the words outlive the Job's pod."""
+        kind = ReclaimCondition.LEFT_CLUSTER
+        if any((known.type, known.reason) == (kind, "GivenUp") for known in reclaim.status.conditions):
+            return Left()
+        failed = f"Job {name} failed{self._cause(job)}, and so did {tries - 1} before it"
+        return Left((condition(kind, False, "GivenUp", f"{failed}: the machine may still be in the cluster"),))
+
+    def _cause(self, job: Job | None) -> str:
+        if job is None:
+            return ""
+        self._pods.look(job)
+        why = self._pods.trouble(job)
+        return f" ({why})" if why else ""
 
     def _release(self, scope: SlotScope, reclaim: NodeReclaim, job: Job, tries: str) -> Left:
         """Let it run, if the machine is still its owner's at this moment and nothing else is sent to it.

@@ -7,7 +7,7 @@ from virtual.rest import at_rest, commands_of_jobs
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
@@ -64,7 +64,9 @@ def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_fir
     )
     cluster.run(90)
     claim = cluster.ready()
-    cluster.run(400)
+    cluster.run(380)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "attic")
+    cluster.run(20)
     assert (cluster.commands(), cluster.commands("theirs")) == (["on"], [] if adopts else ["off"])
     assert not cluster.node().spec.unschedulable
     assert 'in namespace "lab"' in cluster.condition(cluster.get(Node, "m", "attic"), "InvalidSlot").message
@@ -107,6 +109,11 @@ def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told
     cluster.run(60)
     said = cluster.condition(cluster.slot(), "NeedsHuman")
     assert (said.reason, '"node-new"' in said.message, cluster.power()) == ("NodeRenamed", True, "up")
+    if not wanted:
+        in_vain = cluster.claim()
+        cluster.until("it has waited", lambda: cluster.phase(in_vain) == "failed", step=20)
+        cluster.run(60)
+        assert commands_of_jobs(cluster) == ["on"]
 
     follow_the_name(cluster)
     if wanted:

@@ -315,7 +315,7 @@ def test_the_commands_freeze_pools_and_let_them_go_on(cluster, monkeypatch, caps
     cli_freeze.freeze(until="90m", reason="new breaker")
     lines, warned = printed()
     assert [line.split(" until ")[0] for line in lines] == ['pool "other" is frozen', 'pool "pool" is frozen']
-    assert all(line.endswith(", for 1 h 30 min") for line in lines)
+    assert all(" Mar " in line and line.endswith(", for 1 h 30 min") for line in lines)
     assert f"still running: Job {claim.name}-startup" in warned
     cluster.run(5)
     assert "new breaker" in frozen(cluster).message

@@ -3,7 +3,8 @@
 import pytest
 from virtual.rest import commands_of_jobs
 
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.facts.explanation import explained
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse
 from homelab_autoscaler.lifecycle.scopes import LiveScopes
@@ -88,3 +89,30 @@ def test_a_pod_that_no_node_takes_says_so_until_one_does(cluster):
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert not any(cluster.condition(one, "Waiting") for one in (cluster.slot(), cluster.fresh(claim)))
+
+
+@pytest.mark.parametrize(
+    ("trouble", "state"),
+    [(NotReadyYetError("not there", waiting="ImagePullBackOff"), "cannot start"), (StartError("not there"), "failed")],
+)
+def test_the_job_by_which_a_machine_leaves_says_why_too(cluster, trouble, state):
+    cluster.script("leave", "m", trouble=trouble)
+    leave = {"image": "power", "command": ["leave", "m"], "timeoutSeconds": 30}
+    cluster.ready(cluster.machine(slot={"reclaimPodSpec": leave}))
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
+    cluster.run(20)
+    assert f"(reclaim): {state}" in explanation(cluster)
+    assert ": not there" in explanation(cluster)
+    assert ("JobCannotStart" in cluster.reasons("m")) == (state == "cannot start")
+    cluster.run(250)
+    cluster.restart()
+    cluster.run(5)
+    assert ": not there), and so did 2 before it" in explanation(cluster)
+
+
+def test_a_shutdown_job_that_the_manager_has_to_end_keeps_its_reason(cluster):
+    begin(cluster, "off", image_missing=True)
+    (job,) = (job for job in cluster.jobs() if not job.finished)
+    cluster.client.patch(Job, job.name, "lab", MergePatch({"spec": {"activeDeadlineSeconds": 9000}}))
+    cluster.until("the end", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=400, step=5)
+    assert "ImagePullBackOff" in cluster.condition(cluster.slot(), "JobFailed").message

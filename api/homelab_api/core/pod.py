@@ -63,6 +63,11 @@ class ContainerStatus(KubeModel):
         return (code if isinstance(code, int) else -1), str(entry.get("message") or "")
 
     @property
+    def end_reason(self) -> str:
+        """Kubernetes' word for how it ended; "" while it has not."""
+        return str((self.state.get("terminated") or {}).get("reason") or "")
+
+    @property
     def waits_for(self) -> str:
         """Kubernetes' word for why it does not run; "" if it does, or did."""
         waiting = self.state.get("waiting")

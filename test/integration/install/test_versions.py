@@ -12,7 +12,7 @@ from installed.world import OWN, ROOT
 from pages import DOCS, blocks
 
 from homelab_api import names
-from homelab_api.core import Job, Lease
+from homelab_api.core import Job, Lease, Pod
 from homelab_api.revision import SCHEMA
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.failure import CommandError
@@ -115,6 +115,11 @@ def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_
     for name, labels in (("ours", {names.LABEL_NODE: "rack-1"}), ("theirs", {})):
         body = {"metadata": {"name": name, "labels": labels}, "spec": {"suspend": True, "template": {"spec": pod}}}
         client.create_json(Job, body, POOLS_NAMESPACE)
+    # As the pod of a Job while no controller manager runs: nobody takes its finalizer off.
+    kept = {"name": "kept", "labels": {names.LABEL_NODE: "rack-1"}, "finalizers": ["example.com/job-tracking"]}
+    context = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": True}
+    pod["containers"][0]["securityContext"] = {**context, "seccompProfile": {"type": "RuntimeDefault"}}
+    client.create_json(Pod, {"metadata": kept, "spec": pod}, POOLS_NAMESPACE)
 
     for page, word in (("upgrade.md", "Expired"), ("operations.md", "freeze=")):
         world.shell(next(text for text in blocks(page, "sh") if word in text))
@@ -123,4 +128,5 @@ def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_
     reasons = [pool.slot(name).status.last_claim.reason for name in ("rack-1", "rack-2")]
     assert reasons == ["DeletedByHand", "ScheduleEnded"]
     assert [job.name for job in client.list(Job, POOLS_NAMESPACE).items] == ["theirs"]
+    assert client.get(Pod, "kept", POOLS_NAMESPACE).marked
     assert names.ANNOTATION_FREEZE in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations

@@ -40,6 +40,11 @@ def test_a_stale_document_is_noticed_and_rewritten(generator, tmp_path, monkeypa
     assert generator.main() == 1
 
 
+def test_no_page_needs_a_kustomize_beside_the_one_in_kubectl():
+    pages = [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]
+    assert [page.name for page in pages if re.search(r"\bkustomize (edit|build)\b", page.read_text("utf-8"))] == []
+
+
 def test_the_table_of_the_law_has_every_row(generator):
     lines = [line for line in generator.law_table().splitlines()[2:] if line.startswith("|")]
     assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in LAW]

@@ -2,6 +2,8 @@
 
 import base64
 import os
+import socket
+from contextlib import closing
 
 import pytest
 import yaml
@@ -86,3 +88,16 @@ def test_a_file_that_is_no_kubeconfig_is_named(tmp_path):
     broken.write_text("- a list")
     with pytest.raises(ConfigError, match="broken"):
         loaded(str(broken))
+
+
+def test_the_kernel_asks_after_a_silent_server_within_a_minute(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        clusters = [("c", {"server": f"http://127.0.0.1:{server.getsockname()[1]}"})]
+        contexts = [("x", {"cluster": "c", "user": "u"})]
+        path = kubeconfig(
+            tmp_path, "a", current="x", clusters=clusters, users=[("u", {"token": "t"})], contexts=contexts
+        )
+        with loaded(path).make_pool(1) as pool, closing(pool._new_conn()) as connection:
+            connection.connect()
+            assert connection.sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+            assert connection.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) <= 60
