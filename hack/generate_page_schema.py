@@ -20,7 +20,7 @@ def broken(promised: dict[str, Any], made: dict[str, Any]) -> list[str]:
 
 def _types(of: dict[str, Any]) -> dict[str, object]:
     return {
-        f"{shape}.{name}": field | {"description": ""}
+        f"{shape}.{name}": field | {"description": "", "default": None}
         for shape, definition in of["$defs"].items()
         for name, field in definition["properties"].items()
     }

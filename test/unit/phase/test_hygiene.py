@@ -49,7 +49,10 @@ PERMITTED_REPORTS = {
     "claim/availability.py": {"last_claim": "exhaustion"},
     "claim/names.py": {"last_claim": "the name of the next claim is derived from the last one's uid"},
     "controllers/claim.py": {"last_claim": "the digest's own writer; the seed of an attempt"},
-    "controllers/mappers.py": {"last_claim": "a claim that is digested is not woken for its digest"},
+    "controllers/mappers.py": {
+        "last_claim": "a claim that is digested is not woken for its digest",
+        "node_ref": "a hint which node an event of a schedule wakes",
+    },
     "controllers/slot.py": {
         "conditions": "a fault that is already reported is not published again",
         "*": "handed to phase.history",
@@ -122,7 +125,6 @@ PERMITTED_REPORTS = {
     "schedule/backend/capi_reclaim.py": {
         "reclaim": "what was begun for the machine's owner: the node may be gone",
     },
-    "controllers/mappers.py": {"node_ref": "a hint which node an event of a schedule wakes"},
     "reclaim/comeback.py": {"reclaim": "when the machine went to its owner, and how often it has returned lately"},
     "reclaim/flip.py": {"reclaim": "only to tell people which command brings the machine back"},
     "lifecycle/scopes.py": {"node_ref": "a hint whom an event of a node wakes; the Machine itself decides"},
