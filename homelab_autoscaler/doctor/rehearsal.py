@@ -45,7 +45,8 @@ def coming(claim: NodeClaim, jobs: Sequence[Job], node: CoreNode | None) -> list
 def going(claim: NodeClaim, jobs: Sequence[Job], withdrawn: datetime, off: datetime | None) -> list[Step]:
     """How it went, as far as it is."""
     instants = [("the shutdown Job ended", _ended(claim, jobs, "shutdown")), ("it is off, and that is proven", off)]
-    return [Step(title, (at - withdrawn).total_seconds()) for title, at in instants if at and at >= withdrawn]
+    # A Job's end is stored in whole seconds: a quick one seems to have ended before it was asked for.
+    return [Step(title, max(0.0, (at - withdrawn).total_seconds())) for title, at in instants if at]
 
 
 def _ended(claim: NodeClaim, jobs: Sequence[Job], kind: str) -> datetime | None:
