@@ -14,7 +14,14 @@ import structlog
 from homelab_api.core import Lease, LeaseSpec
 from homelab_api.meta import JsonObject, ObjectMeta, format_micro_time
 from homelab_autoscaler.runtime.cache import is_older
-from homelab_autoscaler.runtime.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
+from homelab_autoscaler.runtime.errors import (
+    AlreadyExistsError,
+    ApiError,
+    ConflictError,
+    ForbiddenError,
+    NotFoundError,
+    UnauthorizedError,
+)
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost
 from homelab_autoscaler.runtime.leaderelection.options import JITTER, LeaderElectionOptions
 from homelab_autoscaler.runtime.patch import MergePatch
@@ -132,6 +139,8 @@ class LeaderElector:
                 return True
             except ApiError as error:
                 _log.warning("lease not released", error=str(error))
+                if isinstance(error, ForbiddenError | UnauthorizedError):  # An uninstall takes the rights first.
+                    break
                 self._clock.sleep(min(1.0, self._options.retry_period))
                 continue
             return True

@@ -212,6 +212,14 @@ def test_a_release_is_repeated_on_conflict(server, candidate):
     assert server.spec["holderIdentity"] == ""
 
 
+def test_a_release_that_is_forbidden_holds_up_no_end(server, candidate):
+    a = candidate("a")
+    a.elector.acquire(a.stop)
+    server.refusal = "the role is gone"
+    assert not a.elector.release()
+    assert server.requests.count("patch") == 1
+
+
 def test_a_release_leaves_a_lease_of_somebody_else_alone(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
