@@ -7,6 +7,7 @@ Source: MQTT 5.0, sections 3.4 and 4.3.2.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import ssl
 from threading import Condition
@@ -99,12 +100,16 @@ class MqttDriver(Driver):
     def close(self) -> None:
         """Leave the broker."""
         self._client.disconnect()
-        self._client.loop_stop()
+        with contextlib.suppress(AttributeError):  # the library's thread forgot itself just before it was joined
+            self._client.loop_stop()
+        self._client._reset_sockets()  # noqa: SLF001 - else it leaves those that wake its thread to the collector
+        self._ready = None
 
     def _connect(self) -> None:
         """Be connected and listen to the plug."""
         if self._ready is not None and self._client.is_connected():
             return
+        self.close()  # The thread of an earlier try would read, and close, the socket of this one.
         where, port = self._broker.hostname or "", self._broker.port or _PORTS[self._broker.scheme]
         try:
             self._client.connect(where, port)
@@ -118,8 +123,8 @@ class MqttDriver(Driver):
         if self._ready is None:
             raise ConnectError(f"the broker at {where}:{port} says nothing: it has to speak MQTT 5")
         if self._ready.is_failure:
-            said, self._ready = self._ready, None
-            self._client.loop_stop()
+            said = self._ready
+            self.close()
             raise CredentialsError(f"the broker at {where} refuses ({said}): check the Secret and what its user may do")
 
     def _state(self) -> tuple[Says, float | None]:
