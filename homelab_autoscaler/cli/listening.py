@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import socket
 
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.runtime.http import listen, parse_address
@@ -38,10 +37,3 @@ def split_address(flag: str, address: str) -> tuple[str, int]:
         return parse_address(address)
     except ValueError as error:
         raise UsageError(f"{flag}: {error}") from error
-
-
-def free_port(host: str = "127.0.0.1") -> int:
-    """A port that nobody uses at the moment."""
-    with socket.socket() as probe:
-        probe.bind((host, 0))
-        return int(probe.getsockname()[1])

@@ -20,12 +20,13 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.cluster import ObservedCluster, free_port, instant, ours, slot_of, until
+from observed.cluster import ObservedCluster, instant, ours, slot_of, until
 from observed.table import Bar, show
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import Children
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

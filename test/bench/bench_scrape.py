@@ -14,8 +14,8 @@ from bench_fleet import FLAGS, Fleet
 from observed.cluster import until
 from observed.table import Bar, show
 
-from homelab_autoscaler.cli.listening import free_port
 from homelab_simulation.demo.processes import Children
+from kube_sandbox.ports import free_port
 
 SCRAPES = 20
 BARS = {

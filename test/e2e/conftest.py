@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from homelab_autoscaler.cli.manifests import as_yaml
+from homelab_autoscaler.install.rights import LEASE
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import Children
 
@@ -63,8 +64,8 @@ class Stand:
             "manager",
             f"--kubeconfig={self.place['kubeconfig']}",
             "--namespace=default",
-            "--lease-duration=3s",
-            "--renew-deadline=2s",
+            "--lease-duration=60s",
+            "--renew-deadline=40s",
             "--retry-period=300ms",
             "--grpc-address=",
             "--health-address=",
@@ -80,6 +81,8 @@ class Stand:
     def kill_manager(self):
         self.children.named("manager").process.kill()
         self.children.named("manager").process.wait()
+        # The lease is long, so that a busy machine costs no lead; that of the dead runs out in a second.
+        self.kubectl("patch", "lease", LEASE, "-n", "default", "--type=merge", '-p={"spec":{"leaseDurationSeconds":1}}')
         self.children.check()
 
     def run(self, *command, check=True, stdin=None):

@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.cli.manifests import as_yaml
 from homelab_simulation.demo import pool
+from kube_sandbox.ports import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -168,8 +168,7 @@ def test_a_sandbox_whose_port_is_in_use_says_so(tmp_path, sandbox_alone):
 
 
 def test_a_kubeconfig_that_does_not_answer_ends_every_command_in_bounded_time(tmp_path, sandbox_alone):
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        port = gone.getsockname()[1]
+    port = free_port()
     dead = tmp_path / "dead"
     text = (tmp_path / "kubeconfig").read_text()
     dead.write_text(text.replace(sandbox_alone.place["server"], f"http://127.0.0.1:{port}"))

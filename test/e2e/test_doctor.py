@@ -38,13 +38,8 @@ def test_a_machine_comes_and_goes_on_trial_once_somebody_stands_beside_it(stand,
     assert "--at-the-machine" in refused.stderr
     told = stand.cli("rehearse", "rack-3", "--at-the-machine").stdout
     steps = [line.split("  ")[-1] for line in told.splitlines() if " s  " in line]
-    assert steps == [
-        "the startup Job ended",
-        "its kubelet registered",
-        "it takes work",
-        "the shutdown Job ended",
-        "it is off, and that is proven",
-    ]
+    assert set(steps[:2]) == {"the startup Job ended", "its kubelet registered"}, "neither waits for the other"
+    assert steps[2:] == ["it takes work", "the shutdown Job ended", "it is off, and that is proven"]
     assert stand.commands("rack-3") == [*before, "on", "off"]
     wait_until(lambda: stand.phase("rack-3") == "off")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from datetime import datetime
+from itertools import takewhile
 
 import pytest
 
@@ -16,13 +17,19 @@ def claimed(stand, wait_until):
     made = stand.cli("claim", "rack-1").stdout
     name = made.split('"')[1]
     stand.until_phase("rack-1", "ready")
+    wait_until(lambda: stand.get("nodeclaim", name)["status"]["phase"] == "ready")
     yield name
     stand.cli("unclaim", "rack-1", check=False)
     stand.until_phase("rack-1", "off")
     wait_until(lambda: not stand.get("nodeclaims"))
 
 
-def test_tables_describe_and_events_tell_the_story_of_a_claim(stand, claimed):
+def test_tables_describe_and_events_tell_the_story_of_a_claim(stand, claimed, wait_until):
+    def its_events_are_written():
+        reasons = {event["reason"] for event in stand.get("events") if event["involvedObject"]["name"] == claimed}
+        return {"ClaimCreated", "ClaimBooting", "ClaimReady"} <= reasons
+
+    wait_until(its_events_are_written)
     slots = stand.kubectl("get", "nodes.infra.homecluster.dev").stdout
     assert slots.splitlines()[0].split() == ["NAME", "PHASE", "POWER", "GROUP", "CLAIM", "SINCE", "24H", "AGE"]
     row = next(line for line in slots.splitlines() if line.startswith("rack-1")).split()
@@ -35,9 +42,6 @@ def test_tables_describe_and_events_tell_the_story_of_a_claim(stand, claimed):
     described = stand.kubectl("describe", "nodeclaim", claimed).stdout
     assert "MachineCommitted" in described
     assert "ClaimReady" in described
-
-    reasons = {event["reason"] for event in stand.get("events") if event["involvedObject"]["name"] == claimed}
-    assert {"ClaimCreated", "ClaimBooting", "ClaimReady"} <= reasons
 
 
 def test_our_own_commands_say_what_is_and_why(stand, claimed):
@@ -85,19 +89,19 @@ def test_watching_slots_shows_each_phase(stand, wait_until):
         text=True,
     )
     try:
+        assert watch.stdout.readline() == "off\n"
         stand.cli("claim", "rack-2")
         stand.until_phase("rack-2", "ready")
         stand.kubectl("delete", "nodeclaim", "-l", "infra.homecluster.dev/node=rack-2", "--timeout=60s")
         stand.until_phase("rack-2", "off")
+        phases = map(str.strip, watch.stdout)
+        seen = list(takewhile(lambda phase: phase != "draining", phases))
+        assert "off" in phases, "after it was draining"
     finally:
         watch.terminate()
-    seen = watch.communicate(timeout=10)[0].split()
+        watch.communicate(timeout=60)
 
-    def first(phase):
-        return seen.index(phase)
-
-    assert first("pending") < first("booting") < first("ready") < first("draining")
-    assert seen[-1] == "off"
+    assert seen.index("pending") < seen.index("booting") < seen.index("ready")
 
 
 def test_deleting_a_claim_switches_its_machine_off_before_kubectl_returns(stand):
@@ -130,7 +134,7 @@ def test_the_samples_can_be_applied_and_taken_away(stand, samples, wait_until):
 def test_a_restart_in_the_middle_of_a_boot_loses_nothing(stand, wait_until):
     before = len(stand.commands("rack-1"))
     stand.cli("claim", "rack-1")
-    stand.until_phase("rack-1", "booting")
+    wait_until(lambda: stand.commands("rack-1")[before:])
 
     stand.kill_manager()
 

@@ -23,7 +23,8 @@ def test_a_leader_and_a_standby_on_one_host_both_show_a_boot(stand, wait_until):
         stand.cli("claim", "rack-1")
         assert any(b"phase ready" in line for line in stream)
     assert "does not lead" in read(standby)
-    assert read(f"{standby}/api/v1/summary").items() >= {"on": 1, "wanted": 1, "free": 2, "leading": False}.items()
+    counted = {"on": 1, "wanted": 1, "free": 2, "leading": False}
+    wait_until(lambda: read(f"{standby}/api/v1/summary").items() >= counted.items())
 
     def the_leader_tells_it_all():
         found = read(f"{leader}/api/v1/machines/default/rack-1")

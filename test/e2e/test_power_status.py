@@ -5,12 +5,12 @@ import pytest
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
-def test_a_device_is_asked_by_name_of_its_slot_and_nothing_is_switched(sandbox_alone):
+def test_a_device_is_asked_by_name_of_its_slot_and_nothing_is_switched(sandbox_alone, wait_until):
     stand = sandbox_alone
     stand.declare_pool(machines=1)
     stand.start_manager()
     stand.until_phase("rack-1", "off")
-    assert stand.cli("power", "status").stdout.startswith("rack-1: NotAsked")
+    wait_until(lambda: stand.cli("power", "status").stdout.startswith("rack-1: NotAsked"))
     asked = stand.cli("power", "status", "rack-1").stdout
     assert asked == "rack-1: off: redfish: the machine is off, as its device says\n"
     assert stand.commands("rack-1") == []
@@ -18,7 +18,7 @@ def test_a_device_is_asked_by_name_of_its_slot_and_nothing_is_switched(sandbox_a
     stand.cli("claim", "rack-1")
     stand.until_phase("rack-1", "ready")
     assert "the machine is on, as its device says" in stand.cli("power", "status", "rack-1").stdout
-    assert "DeviceSaysOn" in stand.cli("power", "status").stdout
+    wait_until(lambda: "DeviceSaysOn" in stand.cli("power", "status").stdout)
     assert stand.commands("rack-1") == ["on"]
 
     unknown = stand.cli("power", "status", "rack-9", check=False)

@@ -21,7 +21,7 @@ def process_of(scene, tmp_path):
     """Starts managers as installations do: `process_of(proxy)`. Killed at the end, stopped or not."""
     with contextlib.ExitStack() as stack:
 
-        def start(proxy):
+        def start(proxy, lease=60):
             log = stack.enter_context((tmp_path / "managers.log").open("ab"))
             times = {name: getattr(scene.pool.settings, name) for name in TIMES}
             process = subprocess.Popen(
@@ -34,8 +34,8 @@ def process_of(scene, tmp_path):
                     f"--namespace={scene.pool.namespace}",
                     f"--own-namespace={scene.pool.namespace}",
                     f"--lease-name={LEASE}",
-                    "--lease-duration=2s",
-                    "--renew-deadline=1500ms",
+                    f"--lease-duration={lease}s",
+                    f"--renew-deadline={lease - 1}s",
                     "--retry-period=200ms",
                     "--grpc-address=",
                     "--health-address=",
@@ -77,7 +77,7 @@ def transitions(scene):
 def test_a_leader_that_was_stopped_until_another_one_led_writes_nothing_when_it_goes_on(scene, process_of, reply):
     """It is stopped before it reads the reply, so it goes on exactly between that write and the next."""
     first = scene.proxy()
-    stopped = process_of(first)
+    stopped = process_of(first, lease=6)
     held = first.hold(reply, answered=True)
     held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
     claim = scene.pool.claim(scene.machine)

@@ -14,9 +14,9 @@ from partners.ssh import SshMachine
 from partners.talos import TalosMachine
 from shown import read
 
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.power.drivers import DRIVERS
 from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Step, Way
+from kube_sandbox.ports import free_port
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 import pytest
 import yaml
 from monitored import ALERTS, ROOT, RULE_FILE, choices, targets
-from partners.process import ServerProcess, answers, free_port
+from partners.process import ServerProcess, answers
 from prometheus_client.parser import text_string_to_metric_families
 
 from homelab_api.v2alpha1 import Node, SlotPhase
@@ -24,6 +24,7 @@ from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.script import LEASE, OWN_NAMESPACE
+from kube_sandbox.ports import free_port
 
 pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
 

@@ -12,6 +12,7 @@ def homelab():
 
 
 @pytest.fixture
-def origin(homelab):
+def origin(homelab, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.facts.detail._PATIENCE", 60)  # What comes later is shown as unknown.
     with page_of(homelab.plane.kubeconfig) as served:
         yield served

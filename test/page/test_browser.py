@@ -11,6 +11,8 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import expect, sync_playwright
 from shown import HOSTILE, MACHINES, ZONE, opened, page_of
 
+from kube_sandbox.testing.waiting import eventually
+
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 
 MACHINE = "/dashboard/machines/homelab"
@@ -105,7 +107,8 @@ def test_a_keyboard_gets_to_a_machine_and_copies_a_command(window, origin):
     expect(page.locator("#live")).to_have_text("live")
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
-    assert page.evaluate("navigator.clipboard.readText()") == "homelab-autoscaler unclaim rack-1 -n homelab"
+    copied = eventually(lambda: page.evaluate("navigator.clipboard.readText()"), "something is copied")
+    assert copied == "homelab-autoscaler unclaim rack-1 -n homelab"
 
 
 def test_changes_arrive_through_one_stream_which_a_hidden_tab_hands_over(window, origin, homelab):

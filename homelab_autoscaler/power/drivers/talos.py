@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from google.protobuf.message import Message
 
 _PORT: Final = 50000
+_CONNECT: Final = 10.0
 _TIME: Final = 10.0
 _SERVICE: Final = "/machine.MachineService"
 _NO_RIGHT: Final = frozenset({Status.PERMISSION_DENIED, Status.UNAUTHENTICATED})
@@ -74,7 +75,7 @@ class TalosDriver(Driver):
     def _there(self) -> bool:
         """Whether its kernel answers, be it with a refusal."""
         try:
-            socket.create_connection((self._settings.node, _PORT), _TIME).close()
+            socket.create_connection((self._settings.node, _PORT), _CONNECT).close()
         except OSError as error:
             return isinstance(error, ConnectionError)
         return True

@@ -6,7 +6,6 @@ import asyncio
 import base64
 import contextlib
 import secrets
-import socket
 import subprocess
 import tempfile
 import time
@@ -22,6 +21,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kube_sandbox.apiserver.transport.certificates import KeyPair, self_signed
 from kube_sandbox.client import ConnectionLostError, HttpClient
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -70,7 +70,7 @@ def real_api_server(assets: Path) -> Iterator[RealApiServer]:
 
 
 def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiServer:
-    etcd_client, etcd_peer, port = _free_ports(3)
+    etcd_client, etcd_peer, port = free_port(), free_port(), free_port()
     token = secrets.token_hex(16)
     authority = _write_secrets(folder, token)
     peer = f"http://127.0.0.1:{etcd_peer}"
@@ -215,14 +215,3 @@ def _minor_version(assets: Path) -> int:
         [str(assets / "kube-apiserver"), "--version"], capture_output=True, text=True, timeout=30, check=True
     )
     return int(done.stdout.split("v1.")[1].split(".")[0])
-
-
-def _free_ports(count: int) -> list[int]:
-    sockets = [socket.socket() for _ in range(count)]
-    try:
-        for one in sockets:
-            one.bind(("127.0.0.1", 0))
-        return [int(one.getsockname()[1]) for one in sockets]
-    finally:
-        for one in sockets:
-            one.close()

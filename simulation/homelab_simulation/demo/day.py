@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import Pod, Secret
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, SlotPhase
-from homelab_autoscaler.cli.listening import free_port
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.script import GRACE, OWN_NAMESPACE, START_WITHIN, Script, ScriptOptions, all_over
 from homelab_simulation.demo.summary import report
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -22,13 +22,13 @@ from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import Namespace
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.reclaim.config_map import config_map_name
 from homelab_autoscaler.reclaim.patterns import POLL_INTERVAL_MS
 from homelab_simulation.demo import pool, workstation
 from homelab_simulation.demo.handover import Step, steps
 from homelab_simulation.demo.script import GRACE, START_WITHIN, Script, ScriptOptions
 from homelab_simulation.demo.summary import fetch, power_commands
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

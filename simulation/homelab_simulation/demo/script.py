@@ -18,7 +18,6 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
 from homelab_autoscaler.cli.cluster import cluster_config
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition, Namespace
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.facts.snapshot import Snapshot, take
 from homelab_autoscaler.page.access import DASHBOARD
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
@@ -26,6 +25,7 @@ from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.kills import LEASE_FLAGS, Killer
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import socket
 import sys
 import time
 import urllib.request
@@ -24,6 +23,7 @@ from homelab_autoscaler.cli.kinds import CustomResourceDefinition
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -175,14 +175,6 @@ def is_ours(write: JsonObject) -> bool:
 def instant(write: JsonObject) -> float:
     """When it was committed."""
     return datetime.fromisoformat(write["time"]).timestamp()
-
-
-def free_port() -> int:
-    """One that nobody listens on."""
-    with socket.socket() as found:
-        found.bind(("127.0.0.1", 0))
-        port: int = found.getsockname()[1]
-        return port
 
 
 def until(reached: Callable[[], bool], within: float = 120.0, *, every: float = 0.02) -> None:

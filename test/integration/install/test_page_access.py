@@ -9,7 +9,6 @@ from pages import commands
 from served import PATIENCE, asked, opened, running
 
 from homelab_api.core import Secret
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.install.rights import PAGE_SERVICE
 from homelab_autoscaler.notices.expiry import WARNING
 from homelab_autoscaler.page.access import REMEMBERED, AddressRefusedError
@@ -19,6 +18,7 @@ from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, loa
 from homelab_autoscaler.runtime.errors import ForbiddenError
 from homelab_autoscaler.runtime.http import exact_route, plain
 from homelab_autoscaler.runtime.testing import eventually
+from kube_sandbox.ports import free_port
 
 COMPONENT = ROOT / "config" / "components" / "page"
 pytestmark = pytest.mark.timeout(300)

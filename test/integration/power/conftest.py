@@ -8,7 +8,7 @@ import pytest
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import StoppedError, Tools
-from homelab_autoscaler.power.drivers import ssh, talos
+from homelab_autoscaler.power.drivers import snmp, ssh, talos
 from homelab_autoscaler.power.order import PowerOrder, Step, Way
 
 TIMEOUT = 120
@@ -86,8 +86,9 @@ def desk(tmp_path, capfd, caplog, monkeypatch):
             raise
 
     monkeypatch.setattr(run, "_step", recorded)
-    # Whoever is silent is silent at once.
+    # Whoever is silent is silent at once: it is the kernel that answers a knock, however busy the machine is.
     monkeypatch.setattr(ssh, "_CONNECT", 0.2)
-    monkeypatch.setattr(talos, "_TIME", 0.5)
+    monkeypatch.setattr(talos, "_CONNECT", 0.2)
+    monkeypatch.setattr(snmp, "_WAIT", 30)  # A command that is answered late is sent again, and would count twice.
     yield desk
     desk.judge()

@@ -93,6 +93,7 @@ def test_a_plug_cuts_what_the_machine_left_behind(desk, tmp_path):
         plug.machine.on = True
         plug.machine.__class__ = type("Behind", (type(plug.machine),), {"watts": property(lambda _: _watts(machine))})
         tools = desk.tools({**machine.secrets, **plug.secrets})
+        desk.clock.settle = machine.settle
         steps = (Step("ssh", machine.settings()), Step("plug", {**plug.settings(), "idleBelowWatts": 8}))
         code, text = run.carry_out(PowerOrder(Way.OFF, steps, 300), tools)
         assert (code, machine.commands(), plug.commands()) == (Exit.DONE, ["off"], ["off"]), text

@@ -1,5 +1,7 @@
 """A plug behind mosquitto: what the broker adds to it."""
 
+import gc
+
 import pytest
 from partners.mqtt import MqttPlug
 
@@ -20,6 +22,7 @@ def plug(tmp_path):
 def test_a_broker_behind_tls_is_judged_by_its_authority(desk, plug):
     secure = {"broker": f"mqtts://127.0.0.1:{plug.secure_port}", "caSecretName": "device"}
     assert desk.switch(plug, Way.ON, {**plug.secrets, "ca.crt": plug.stranger}, **secure) is Exit.CREDENTIALS
+    gc.collect()  # Here, and not in a later test.
     assert desk.switch(plug, Way.ON, {**plug.secrets, "ca.crt": plug.authority}, **secure) is Exit.DONE, desk.said
 
 

@@ -81,4 +81,5 @@ def test_an_ssh_server_that_hangs_after_the_login_is_given_up(desk, tmp_path, mo
 @pytest.mark.parametrize("endpoints", [None, ["127.0.0.1"]], ids=["itself", "endpoint"])
 def test_a_mute_talos_is_given_up_and_not_taken_for_off(desk, tmp_path, monkeypatch, tcp, endpoints):
     monkeypatch.setattr(talos, "_PORT", tcp)
+    monkeypatch.setattr(talos, "_TIME", MOMENT)
     assert desk.switch(TalosMachine(tmp_path), Way.OFF, endpoints=endpoints) is Exit.CONNECTION, desk.said

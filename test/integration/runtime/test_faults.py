@@ -293,15 +293,15 @@ def test_no_pass_runs_on_a_cache_that_has_not_seen_the_write_before(embedded, cl
 # --- leadership -------------------------------------------------------------------------------------------------------
 
 
-def electing(manager_for, embedded, **options):
+def electing(manager_for, embedded, lease=60, **options):
     election = LeaderElectionOptions(
-        name="lock", namespace="default", lease_duration=1.5, renew_deadline=1.0, retry_period=0.1
+        name="lock", namespace="default", lease_duration=lease, renew_deadline=lease - 1, retry_period=0.1
     )
     return labelling(manager_for, embedded, leader_election=election, **options)
 
 
 def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, client, manager_for, quiet):
-    leader = electing(manager_for, embedded).start()
+    leader = electing(manager_for, embedded, lease=4).start()
     eventually(leader.manager.leadership.is_leader)
     agent = Fault(kind="error", code=503, resource="*leases", verb="patch")
     embedded.add_fault(agent)
@@ -345,7 +345,7 @@ def test_a_lease_is_renewed_beside_a_queue_of_limited_requests(embedded, manager
     """Renewals have a client of their own: requests that wait for their turn do not hold them up."""
     leader = electing(manager_for, embedded, queries_per_second=1.0, burst=1).start()
     eventually(leader.manager.leadership.is_leader)
-    asking = [threading.Thread(target=leader.manager.client.list, args=(CoreNode,)) for _ in range(4)]
+    asking = [threading.Thread(target=leader.manager.client.list, args=(CoreNode,)) for _ in range(8)]
     for thread in asking:
         thread.start()
     renewals = len(renewed(embedded))

@@ -18,9 +18,10 @@ import sys, threading
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import *
 
-kubeconfig, name, mode = sys.argv[1:]
+kubeconfig, name, mode = sys.argv[1:4]
+lease = int(sys.argv[4])
 election = LeaderElectionOptions(
-    name="lock", namespace="default", lease_duration=1.5, renew_deadline=1.0, retry_period=0.1, identity=name
+    name="lock", namespace="default", lease_duration=lease, renew_deadline=lease - 1, retry_period=0.1, identity=name
 )
 manager = Manager(ManagerOptions(config=load_config(kubeconfig), leader_election=election))
 manager.cache.informer(CoreNode)
@@ -56,8 +57,8 @@ def client(embedded):
 def operator(embedded, client):
     processes = []
 
-    def start(name, mode="touch"):
-        command = [sys.executable, "-c", OPERATOR, str(embedded.kubeconfig), name, mode]
+    def start(name, mode="touch", lease=60):
+        command = [sys.executable, "-c", OPERATOR, str(embedded.kubeconfig), name, mode, str(lease)]
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         processes.append(process)
         return process
@@ -100,14 +101,14 @@ def test_a_second_signal_ends_a_process_that_hangs(client, operator):
 
 
 def test_a_lost_lease_ends_the_process_at_once_even_if_it_hangs(embedded, client, operator):
-    process = operator("first", "hang")
+    process = operator("first", "hang", lease=5)
     eventually(lambda: turn(client, "first") == 1, 30)
     embedded.add_fault(Fault(kind="error", code=503, resource="*leases"))
     assert process.wait(20) == 1
 
 
 def test_a_leader_that_was_frozen_begins_no_write_after_another_has_led(embedded, client, operator):
-    first = operator("first")
+    first = operator("first", lease=5)
     eventually(lambda: turn(client, "first") > 2, 30)
     first.send_signal(signal.SIGSTOP)
     operator("second")

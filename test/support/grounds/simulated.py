@@ -8,18 +8,19 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import yaml
-from installed.world import ROOT, WEBHOOK
+from installed.world import OWN, ROOT, WEBHOOK
 from lab.real import AttachedCluster, real_assets
 
 from grounds import entrypoint
+from grounds.cluster import KUBECTL
 from grounds.ground import POWER_URL
 from grounds.overlay import AUTOSCALER, CONTAINER, patch
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_simulation.machines.room import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.controlplane import ControlPlaneOptions
+from kube_sandbox.ports import free_port
 from kube_sandbox.simulators import SimulatorOptions
 from kube_sandbox.testing.hosted import HostedControlPlane
 from kube_sandbox.timings import Timings
@@ -56,11 +57,18 @@ def simulated(folder: Path, kept: Path) -> Iterator[dict[str, str]]:
             "E2E_IMAGE": "homelab-autoscaler:e2e",
             "E2E_PREVIOUS_IMAGE": f"homelab-autoscaler:{entrypoint.PREVIOUS_TAG}",
             "E2E_COMPONENT": str(folder),
-            "E2E_KILL_COMMAND": f"kill -KILL $(cat {shlex.quote(str(pid))})",
+            "E2E_KILL_COMMAND": _kill_command(pid, kubeconfig),
             "E2E_PATIENCE": str(_PATIENCE),
         }
     finally:
         cluster.stop()
+
+
+def _kill_command(pid: Path, kubeconfig: str) -> str:
+    """The lease is long, so that a busy computer costs no lead; that of the dead runs out in a second."""
+    shorten = [str(KUBECTL), f"--kubeconfig={kubeconfig}", f"--namespace={OWN}", "patch", "lease", MANAGER]
+    shorten += ["--type=merge", '--patch={"spec":{"leaseDurationSeconds":1}}']
+    return f"kill -KILL $(cat {shlex.quote(str(pid))}) && {shlex.join(shorten)}"
 
 
 def _component(told: dict[str, str]) -> dict:
@@ -74,8 +82,8 @@ def _component(told: dict[str, str]) -> dict:
         f"--grpc-address={grpc}",
         "--health-address=",
         "--metrics-address=",
-        "--lease-duration=5s",
-        "--renew-deadline=4s",
+        "--lease-duration=40s",
+        "--renew-deadline=30s",
         "--retry-period=500ms",
         f"--time-factor={_FACTOR}",
         *(f"--{name}={_PATIENCE * _FACTOR}" for name in _DEADLINES),

@@ -21,10 +21,10 @@ from lab.pool import Pool
 from lab.world import FACTOR, World
 
 from homelab_api.core import Pod, Secret
-from homelab_autoscaler.cli.listening import free_port
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock, load_config
 from kube_sandbox.apiserver import ApiServerOptions
+from kube_sandbox.ports import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -8,6 +8,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
+from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
 
 USER, PASSWORD = "admin", "s3cret-of-the-device"
@@ -42,7 +43,7 @@ class HttpPartner(Partner):
             def do_POST(self):
                 partner.serve(self, "POST")
 
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server = ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
         self._server.daemon_threads = True
         threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         self.address = f"http://127.0.0.1:{self._server.server_port}"

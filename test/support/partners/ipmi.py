@@ -1,9 +1,8 @@
 """A BMC that speaks IPMI: OpenIPMI's `ipmi_sim`. The machine behind it is a folder that its shell script reads."""
 
-import socket
-
+from kube_sandbox.ports import free_port
 from partners.partner import FolderMachine, Partner
-from partners.process import ServerProcess, free_port, hears
+from partners.process import ServerProcess, hears
 
 _SCRIPT = """#!/bin/sh
 # ipmi_sim asks: ADDRESS get power | ADDRESS set power 0|1 | ADDRESS set shutdown 1
@@ -47,7 +46,7 @@ class IpmiBmc(Partner):
         self.machine = FolderMachine(folder)
         self.secrets = {"username": "operator", "password": "s3cret-ipmi"}
         self.wrong = {"username": "operator", "password": "an0ther"}
-        self.port = free_port(socket.SOCK_DGRAM)
+        self.port = free_port()
         self._server = None
 
     def settings(self):

@@ -1,5 +1,6 @@
 """The broker mosquitto, with a plug behind it that speaks as Zigbee2MQTT does."""
 
+import contextlib
 import json
 import subprocess
 import threading
@@ -9,8 +10,9 @@ from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion
 
 from homelab_autoscaler.provider.certificates import issue, make_authority
+from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
-from partners.process import ServerProcess, answers, free_port
+from partners.process import ServerProcess, answers
 
 _DAY = timedelta(days=1)
 TOPIC = "zigbee2mqtt/rack-1"
@@ -67,7 +69,9 @@ class MqttPlug(Partner):
     def unplug(self):
         """The plug is gone; the broker remembers its last word."""
         self._plug.disconnect()
-        self._plug.loop_stop()
+        with contextlib.suppress(AttributeError):  # See MqttDriver.close.
+            self._plug.loop_stop()
+        self._plug._reset_sockets()
 
     def leave(self):
         if self._server is not None:

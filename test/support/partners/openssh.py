@@ -3,8 +3,9 @@
 import subprocess
 import threading
 
+from kube_sandbox.ports import free_port
 from partners.partner import FolderMachine, Partner
-from partners.process import ServerProcess, answers, free_port
+from partners.process import ServerProcess, answers
 from partners.silence import SilentPort
 
 _SCRIPT = """#!/bin/sh

@@ -8,13 +8,6 @@ import time
 _LONG = 30.0
 
 
-def free_port(kind=socket.SOCK_STREAM):
-    """A port that nobody uses now."""
-    with socket.socket(socket.AF_INET, kind) as found:
-        found.bind(("127.0.0.1", 0))
-        return found.getsockname()[1]
-
-
 class ServerProcess:
     """Runs a command until `stop`.
 

@@ -10,8 +10,9 @@ from pyasn1.codec.ber import decoder, encoder
 from pyasn1.error import PyAsn1Error
 from pysnmp.proto import api
 
+from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
-from partners.process import ServerProcess, free_port, hears
+from partners.process import ServerProcess, hears
 
 OUTLET = 3
 NAME = f"1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{OUTLET}"
@@ -41,7 +42,7 @@ class Pdu(Partner):
         for community in (COMMUNITY, "self"):
             (data / f"{community}.snmprec").write_text(f"{NAME}|2:writecache|value=2\n{METER}|66|0\n")
         (data / "reader-0nly.snmprec").write_text(f"{NAME}|2:error|op=set,status=notwritable,value=2\n{METER}|66|0\n")
-        behind = free_port(socket.SOCK_DGRAM)
+        behind = free_port()
         command = [
             Path(sys.executable).with_name("snmpsim-command-responder"),
             *(f"--data-dir={data}", f"--cache-dir={self.folder / 'cache'}"),
@@ -52,7 +53,7 @@ class Pdu(Partner):
         ]
         self._server = ServerProcess(command, self.folder / "snmpsim.log", hears(behind))
         self._gate = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._gate.bind(("127.0.0.1", 0))
+        self._gate.bind(("127.0.0.1", free_port()))
         self.port = self._gate.getsockname()[1]
         self._thread = threading.Thread(target=self._serve, args=(self._gate, behind), daemon=True)
         self._thread.start()
@@ -70,7 +71,7 @@ class Pdu(Partner):
     def _serve(self, gate, behind):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as unit:
             unit.connect(("127.0.0.1", behind))
-            unit.settimeout(5)
+            unit.settimeout(60)
             while True:
                 request, sender = gate.recvfrom(65507)
                 if not request:

@@ -1,10 +1,13 @@
 """A machine with an SSH server that goes off when it is told to: after OpenSSH's behaviour, without any rights."""
 
 import asyncio
+import contextlib
+import socket
 import threading
 
 import asyncssh
 
+from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
 from partners.silence import SilentPort
 
@@ -25,9 +28,9 @@ class SshMachine(Partner):
         self.wrong = {"ssh-privatekey": stranger.export_private_key().decode()}
         self._loop = asyncio.new_event_loop()
         self._server = self._silence = None
-        self.port = 0
+        self.port = free_port()
         self.said = []
-        self._connections = set()
+        self._connections = {}
 
     def settings(self):
         key = self._host_key.export_public_key().decode().strip()
@@ -36,8 +39,7 @@ class SshMachine(Partner):
     def __enter__(self):
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
         self._thread.start()
-        self._server = self._do(self._listen())
-        self.port = self._server.get_port()
+        self._do(self._listen())
         return self
 
     def __exit__(self, *_):
@@ -49,31 +51,44 @@ class SshMachine(Partner):
         self._loop.close()
 
     def leave(self):
-        if self._silence is None:
-            self._do(self._go())
+        self._do(self._go())
+
+    def settle(self):
+        if not self.machine.on:
+            self.leave()
 
     def _do(self, work):
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(30)
 
     async def _quiet(self):
         """Connections that were cut are gone."""
+        await asyncio.gather(*self._connections.values())
         others = asyncio.all_tasks() - {asyncio.current_task()}
         for task in others:
             task.cancel()
         await asyncio.gather(*others, return_exceptions=True)
 
     async def _listen(self):
-        return await asyncssh.listen(
-            "127.0.0.1",
-            0,
+        """Not by a server of asyncio: one that is closed leaves what it has just accepted to the collector."""
+        options = asyncssh.SSHServerConnectionOptions(
             server_host_keys=[self._host_key, asyncssh.generate_private_key("ecdsa-sha2-nistp256")],
             authorized_client_keys=asyncssh.import_authorized_keys(self._allowed),
             process_factory=self._run,
         )
+        self._server = socket.create_server(("127.0.0.1", self.port))
+        self._loop.add_reader(self._server, self._accept, options)
+
+    def _accept(self, options):
+        accepted, _ = self._server.accept()
+        self._connections[accepted] = asyncio.create_task(self._serve(accepted, options))
+
+    async def _serve(self, accepted, options):
+        with contextlib.suppress(OSError, asyncssh.Error):
+            connection = await asyncssh.run_server(accepted, options=options)
+            await connection.wait_closed()
 
     async def _run(self, process):
         self.said.append(process.command)
-        self._connections.add(process.channel.get_connection())
         try:
             self.machine.command(on=False)
         except RefusalError:
@@ -86,7 +101,10 @@ class SshMachine(Partner):
 
     async def _go(self):
         """Off: the server ends, and nobody answers any more."""
-        self._server.close()
-        for connection in self._connections:
-            connection.abort()
-        self._silence = SilentPort(self.port)
+        if self._silence is None:
+            self._loop.remove_reader(self._server)
+            self._server.close()
+            self._silence = SilentPort(self.port)
+            for accepted in self._connections:
+                with contextlib.suppress(OSError):
+                    accepted.shutdown(socket.SHUT_RDWR)

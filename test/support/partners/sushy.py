@@ -7,8 +7,9 @@ from pathlib import Path
 import bcrypt
 
 from homelab_autoscaler.provider.certificates import issue, make_authority
+from kube_sandbox.ports import free_port
 from partners.partner import Partner
-from partners.process import ServerProcess, answers, free_port
+from partners.process import ServerProcess, answers
 
 _DAY = timedelta(days=1)
 

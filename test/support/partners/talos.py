@@ -2,6 +2,7 @@
 
 import base64
 import json
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -10,6 +11,7 @@ import protobuf
 
 from homelab_api.externalgrpc.talos_pb2 import ShutdownRequest
 from homelab_autoscaler.provider.certificates import issue, make_authority
+from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
 from partners.silence import SilentPort
 
@@ -36,6 +38,7 @@ class TalosMachine(Partner):
 
         self.secrets, self.wrong = secret(self._authority), secret(stranger)
         self._server = self._silence = None
+        self._leaving = threading.Lock()
         self.port = 0
         self.asked = []
         self.beyond = ""
@@ -57,7 +60,7 @@ class TalosMachine(Partner):
         )
         pair = [(self._own.key, self._own.certificate)]
         login = grpc.ssl_server_credentials(pair, self._authority.certificate, require_client_auth=True)
-        self.port = self._server.add_secure_port("127.0.0.1:0", login)
+        self.port = self._server.add_secure_port(f"127.0.0.1:{free_port()}", login)
         self._server.start()
         return self
 
@@ -66,9 +69,14 @@ class TalosMachine(Partner):
         self._silence.close()
 
     def leave(self):
-        if self._silence is None:
-            self._server.stop(0).wait()
-            self._silence = SilentPort(self.port)
+        with self._leaving:
+            if self._silence is None:
+                self._server.stop(0).wait()
+                self._silence = SilentPort(self.port)
+
+    def settle(self):
+        if not self.machine.on:
+            self.leave()
 
     def talosconfig(self):
         parts = {"ca": "ca.crt", "crt": "tls.crt", "key": "tls.key"}
@@ -92,5 +100,5 @@ class TalosMachine(Partner):
         except RefusalError:
             context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an upgrade is under way")
         if not self.machine.on:
-            context.add_callback(lambda: ThreadPoolExecutor(1).submit(self.leave))
+            context.add_callback(threading.Thread(target=self.leave).start)
         return b""

@@ -5,7 +5,8 @@ import socket
 import pytest
 
 from homelab_autoscaler.cli.failure import CommandError, ExitCode, UsageError
-from homelab_autoscaler.cli.listening import check_free, free_port, split_address
+from homelab_autoscaler.cli.listening import check_free, split_address
+from kube_sandbox.ports import free_port
 
 
 def test_an_address_that_is_in_use_is_named_with_its_flag():
