@@ -25,7 +25,7 @@ from homelab_autoscaler.claim.names import placeholder_id
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.machine import Event, NodeMachine
-from homelab_autoscaler.lifecycle.node_marks import identity_patch, ready_patch, undrain_patch
+from homelab_autoscaler.lifecycle.node_marks import foreign_namespace, identity_patch, ready_patch, undrain_patch
 from homelab_autoscaler.lifecycle.which_machine import to_remember
 from homelab_autoscaler.phase import MachineState, unusable
 from homelab_autoscaler.runtime import NotFoundError
@@ -127,12 +127,13 @@ class ReadinessGate:
         waits = timedelta(seconds=self._settings.gate_timeout + slow)
         until = registered + waits
         refused = ""
-        if not node.marked and not scope.which.wrong:
+        wrong = scope.foreign or scope.which.wrong
+        if not node.marked and not wrong:
             patch = identity_patch(node, scope.slot, group, placeholder_id(claim))
             _, refused = self._mark(node, patch, patient=scope.now < until)
         lifted = scope.slot.spec.taints_to_remove
         taints = group.spec.node_readiness_taints
-        why = refused or scope.which.wrong or unusable(node, taints, ignore_own_cordon=True, lifted=lifted)
+        why = refused or wrong or unusable(node, taints, ignore_own_cordon=True, lifted=lifted)
         sure_at = registered + timedelta(seconds=self._settings.lease_silence * _MARKED_AFTER)
         if not why and scope.which.doubt and scope.now < sure_at:
             return sure_at
@@ -192,7 +193,7 @@ class ReadinessGate:
             # Withdrawn, ended or ready by now: nothing is left to open, or to report twice.
             return self._shown_by(scope), ""
         taints, lifted = group.spec.node_readiness_taints, scope.slot.spec.taints_to_remove
-        wrong = self._machines.judge(scope.slot, node).wrong
+        wrong = foreign_namespace(node, scope.slot) or self._machines.judge(scope.slot, node).wrong
         if wrong or unusable(node, taints, ignore_own_cordon=True, lifted=lifted) is not None:
             return soon, ""
         if not self._lives(node, present, scope.now):
@@ -234,7 +235,7 @@ class ReadinessGate:
 
     def _time_out(self, scope: SlotScope, claim: NodeClaim, message: str) -> None:
         """Give up on this boot: our cordon must not outlive it, the claim fails, the law switches the machine off."""
-        if scope.node is not None:
+        if scope.node is not None and not scope.foreign:
             _, error = self._marks.attempt(scope.node, undrain_patch(scope.node))
             if error is not None:
                 text = f"node {scope.node.name} stays cordoned: {error.message}"

@@ -7,7 +7,7 @@ from virtual.rest import at_rest, commands_of_jobs
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
@@ -74,6 +74,24 @@ def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_fir
     cluster.unclaim(claim)
     cluster.until("rest", lambda: at_rest(cluster), step=5)
     assert (cluster.commands(), other.bugs) == (["on", "off"], [])
+
+
+def test_a_machine_that_two_installations_claim_at_once_serves_one_of_them_and_goes_off_after_it(cluster):
+    declare_next_door(cluster, cluster.machine())
+    cluster.run(90)
+    for namespace in ("lab", "attic"):
+        body = {"metadata": {"name": "mine"}, "spec": {"slotRef": {"name": "m"}, "call": "Manual", "group": "pool"}}
+        cluster.client.create_json(NodeClaim, body, namespace)
+    cluster.run(900)
+    claims = {claim.phase: claim for claim in cluster.client.list(NodeClaim).items}
+    assert claims.keys() == {"ready", "failed"}
+    assert f'in namespace "{claims["ready"].namespace}"' in claims["failed"].status.message
+    assert "off" not in cluster.commands()
+    assert not cluster.node().spec.unschedulable
+
+    cluster.client.delete(NodeClaim, "mine", claims["ready"].namespace)
+    cluster.until("let go", lambda: not any(one.committed for one in cluster.client.list(NodeClaim).items), step=10)
+    assert cluster.power() == "off"
 
 
 def test_a_running_machine_moves_to_another_installation_when_its_label_is_taken_off(cluster):
