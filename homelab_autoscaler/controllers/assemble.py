@@ -245,7 +245,8 @@ class _Engine:
         self.giving_back = GivingBack(client, self.marks, self.jobs, settings.return_grace)
         self.projection = Projection(client, options.agent_namespace)
         self.protection = Protection(options.own_node, options.own_pod, self.nodes.list)
-        self.reporter = Reporter(client, settings, self.metering, SlotWrites(clock))
+        self.slot_writes = SlotWrites(clock)
+        self.reporter = Reporter(client, settings, self.metering, self.slot_writes)
         volumes = Volumes(client)
         self.farewell = NodeFarewell(self.marks, volumes, recorder, settings)
         self.drainer = Drainer(client, clock, settings.drain_pass)
@@ -501,6 +502,7 @@ def _build_claim_controller(manager: Manager, settings: Settings, options: Assem
         claim_recorder=engine.claim_recorder,
         factory=ClaimFactory(manager.client, manager.clock, settings),
         slot_conditions=engine.slot_conditions,
+        slot_writes=engine.slot_writes,
         farewell=engine.farewell,
         policy=options.policy,
         refusals=engine.refusals,
