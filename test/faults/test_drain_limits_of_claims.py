@@ -58,6 +58,7 @@ def ends_well(cluster, claim):
 
 @pytest.mark.parametrize(("limit", "least", "most"), [(None, 170, 200), (600, 590, 620), (60, 50, 80), (0, 0, 3)])
 @pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.matrix
 def test_a_drain_takes_as_long_as_the_end_of_its_claim_says(cluster, busy, limit, least, most, restarts):
     end(cluster, busy, limit)
     if restarts:

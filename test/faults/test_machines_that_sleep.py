@@ -98,6 +98,7 @@ def test_a_machine_that_sleeps_is_off_and_said_to_be_off_and_costs_no_write(slee
 
 @pytest.mark.parametrize("after", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
 @pytest.mark.parametrize("by_hand", [False, True])
+@pytest.mark.matrix
 def test_a_claim_made_while_its_machine_falls_asleep_is_ready_when_it_is_awake_and_not_before(sleeper, after, by_hand):
     cluster = sleeper
     first = cluster.ready()
@@ -246,6 +247,7 @@ def test_a_pool_that_deletes_nodes_does_not_lose_sight_of_a_machine_that_sleeps(
 
 
 @pytest.mark.parametrize("nth", range(1, 29))
+@pytest.mark.matrix
 def test_an_operator_that_dies_at_any_write_of_a_wake_and_a_sleep_ends_where_it_would_have_ended(sleeper, nth):
     cluster = sleeper
     first = cluster.ready()

@@ -92,6 +92,7 @@ def test_an_operator_broken_at_any_write_ends_where_a_clean_run_ends(story, faul
 
 @pytest.mark.parametrize("fault", KILLS, ids=lambda fault: fault.name.lower())
 @pytest.mark.parametrize("story", DRIVEN, ids=str)
+@pytest.mark.matrix
 def test_an_operator_that_dies_while_a_driver_switches_its_machine_ends_where_a_clean_run_ends(story, fault):
     world = VirtualWorld()
     clean = recorded(world, story, times=1)
@@ -99,6 +100,7 @@ def test_an_operator_that_dies_while_a_driver_switches_its_machine_ends_where_a_
 
 
 @pytest.mark.parametrize("story", SLEEPING, ids=str)
+@pytest.mark.matrix
 def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, lambda clean: two_kills_and_another(plans(clean, Fault, reports=False))) == []
 
@@ -135,6 +137,7 @@ def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_
     )[:WITH_THREADS],
     ids=str,
 )
+@pytest.mark.matrix
 def test_a_schedule_whose_whole_manager_breaks_at_a_write_ends_where_a_clean_run_ends(world, story):
     clean = recorded(world, story)
     chosen = of_schedules(clean)

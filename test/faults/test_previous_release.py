@@ -45,6 +45,7 @@ def dies_after(cluster, writes):
 
 @both_ways
 @pytest.mark.parametrize("writes", range(1, 17))
+@pytest.mark.matrix
 def test_an_operation_that_changes_hands_after_any_write_is_one_command_and_waits_for_no_lock(
     cluster, first, second, writes
 ):

@@ -75,6 +75,7 @@ def dying_at(cluster, number, done):
 
 
 @pytest.mark.parametrize("part", ["taken", "given back"])
+@pytest.mark.matrix
 def test_a_manager_that_dies_at_any_write_leaves_no_half_of_it(cluster, part):
     cluster.machine(slot={"killIfCommands": ["steam"]})
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})

@@ -95,6 +95,7 @@ def test_a_boot_that_never_had_a_job_owes_no_shutdown(cluster, refuser, request_
 
 
 @pytest.mark.parametrize("way", WAYS)
+@pytest.mark.matrix
 def test_nothing_is_drained_for_a_shutdown_job_that_is_refused(cluster, refuser, way):
     cluster.machine()
     cluster.start()

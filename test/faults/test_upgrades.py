@@ -56,6 +56,7 @@ def test_a_boot_that_the_former_release_had_begun_is_one_power_on_and_its_end_on
 
 
 @pytest.mark.parametrize("nth", range(1, 17, 2))
+@pytest.mark.matrix
 def test_a_shutdown_that_the_former_release_had_begun_is_one_power_off_and_the_slot_boots_again(cluster, nth):
     cluster.machine()
     claim = cluster.ready()

@@ -54,6 +54,7 @@ def facts(answer):
 
 
 @pytest.mark.parametrize("kind", GOOD)
+@pytest.mark.matrix
 def test_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, kind):
     path, good = GOOD[kind]
 

@@ -52,6 +52,7 @@ def run(story, dies=None):
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("story", [ends_with_its_window, ends_with_its_scheduled_machine, ends_by_the_kill_switch])
+@pytest.mark.matrix
 def test_a_crash_at_any_write_changes_nothing_of_the_end_and_makes_nothing_twice(story):
     sent = run(story)
     assert sent > 10
