@@ -1,5 +1,5 @@
 # `make help` lists the targets. Every target sets itself up: nothing has to be installed by hand but Python 3.11+.
-PYTHON ?= python3.11
+PYTHON ?= $(shell python3.11 --version >/dev/null 2>&1 && echo python3.11 || echo python3)
 VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
@@ -21,8 +21,12 @@ CONDA := flock --close $(VENV)/conda.lock micromamba create -q -y -c conda-forge
 
 .DEFAULT_GOAL := help
 
+CHECK_PYTHON := import sys; sys.version_info >= (3, 11) or \
+	sys.exit("PYTHON=%s is %s: name one of 3.11 or later" % (sys.executable, sys.version.split()[0]))
+
+# It asks for pip, not for python: without Debian's python3-venv a first try leaves the one without the other.
 $(STAMP): requirements/dev.lock pyproject.toml sandbox/pyproject.toml simulation/pyproject.toml
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
+	@$(BIN)/python -c 'import pip' 2>/dev/null || { $(PYTHON) -c '$(CHECK_PYTHON)' && $(PYTHON) -m venv $(VENV); }
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/dev.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation \
 		-e . -e sandbox -e simulation
