@@ -125,7 +125,8 @@ def _why_off(machine: Machine, hours: SlotHours) -> str:
         return f"offered last: locked for {lock.described()}"
     last = slot.status.last_claim
     if last is None:
-        return "never used"
+        # The slot takes note of a claim's end a moment after it.
+        return "never used" if all(claim.wants_machine for claim in machine.claims) else "its claim is over"
     return f"last claim {last.phase}{f' ({last.reason})' if last.reason else ''}"
 
 

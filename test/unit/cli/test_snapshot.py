@@ -97,6 +97,7 @@ def why(**objects):
     [
         ({"slots": (slot(),)}, "not looked at yet: does a manager run?"),
         ({"slots": (slot("off"),)}, "never used"),
+        ({"slots": (slot("off"),), "claims": (claim("completed"),)}, "its claim is over"),
         ({"slots": (slot("off", spec={"paused": True}),)}, "paused: no claims are offered"),
         (
             {"slots": (slot("off", lastClaim={"name": "x", "phase": "completed", "reason": "NodeDeleted"}),)},
