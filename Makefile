@@ -27,6 +27,7 @@ CHECK_PYTHON := import sys; sys.version_info >= (3, 11) or \
 # It asks for pip, not for python: without Debian's python3-venv a first try leaves the one without the other.
 $(STAMP): requirements/dev.lock pyproject.toml sandbox/pyproject.toml simulation/pyproject.toml
 	@$(BIN)/python -c 'import pip' 2>/dev/null || { $(PYTHON) -c '$(CHECK_PYTHON)' && $(PYTHON) -m venv $(VENV); }
+	@echo "Installing the locked packages into $(VENV): a few minutes, once" >&2
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/dev.lock
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation \
 		-e . -e sandbox -e simulation

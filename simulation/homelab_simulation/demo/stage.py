@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import signal
+import sysconfig
 import tempfile
 import time
 from pathlib import Path
@@ -86,7 +87,9 @@ def _tell_kept(
 ) -> None:
     pids = " ".join(str(child.pid) for child in reversed(children))
     console.print("\nEverything is still running. Look at it with kubectl:")
-    for line in (f"export KUBECONFIG={outcome.place.kubeconfig}", *commands):
+    # `make demo` runs out of an environment that nobody has activated; kubectl is in it too.
+    path = () if shutil.which("homelab-autoscaler") else (f'export PATH="$PATH:{sysconfig.get_path("scripts")}"',)
+    for line in (f"export KUBECONFIG={outcome.place.kubeconfig}", *path, *commands):
         console.print(f"  {line}", soft_wrap=True, highlight=False)
     console.print(f"Or in a browser: {outcome.page}", soft_wrap=True, highlight=False)
     console.print(f"Logs are in {directory}. Stop it with:\n  kill {pids}", soft_wrap=True, highlight=False)
