@@ -1,4 +1,6 @@
-"""Write the Helm chart from config/: charts/homelab-autoscaler, but for the files that lie directly in templates/.
+"""Write the Helm chart from config/: charts/homelab-autoscaler.
+
+Written by hand are the files that lie directly in templates/, and cluster-autoscaler-tags.yaml.
 
 Usage: generate_chart.py [--check]    --check writes nothing and fails when a committed file differs from config/
 """

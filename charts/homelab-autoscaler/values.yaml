@@ -246,7 +246,7 @@ clusterAutoscaler:
   image:
     # Name of the image, with its registry.
     repository: registry.k8s.io/autoscaling/cluster-autoscaler
-    # Empty: `v1.<kubernetesMinor>.0`. A number needs quotes, or --set-string.
+    # Empty: its minor's first usable one. A number needs quotes, or --set-string.
     tag: ''
     # Pins the image: `sha256:…`.
     digest: ''

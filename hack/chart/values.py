@@ -125,7 +125,9 @@ VALUES = (
         "Every key in the nodeReadinessTaints of your Groups.",
         {"items": {"type": "string", "pattern": "^[-A-Za-z0-9_./]+$"}},
     ),
-    *_image("clusterAutoscaler.image", "registry.k8s.io/autoscaling/cluster-autoscaler", "`v1.<kubernetesMinor>.0`"),
+    *_image(
+        "clusterAutoscaler.image", "registry.k8s.io/autoscaling/cluster-autoscaler", "its minor's first usable one"
+    ),
     *_workload("clusterAutoscaler.", "Cluster Autoscaler"),
     Value("uninstall.force", False, "Uninstall without asking whether machines still need the manager."),
     Value(

@@ -172,7 +172,8 @@ def test_a_label_that_is_given_twice_is_written_once(texts):
     ("minor", "tag", "later"),
     [
         ("31", "v1.31.0", set()),
-        ("1.32", "v1.32.0", {"volumeattachments"}),
+        ("1.32", "v1.32.1", {"volumeattachments"}),
+        ("34", "v1.34.1", {"volumeattachments"}),
         ("36", "v1.36.0", {"volumeattachments", "resourceslices"}),
     ],
 )

@@ -123,6 +123,18 @@ def test_the_previous_release_knows_no_freeze_no_expiry_and_no_driver(cluster):
     assert cluster.slot("driven").spec.power is not None
 
 
+def test_the_previous_release_spaces_no_boots_and_keeps_no_node(cluster):
+    cluster.group(bootSpacing="5m")
+    slot = {"power": {"sleep": "keepNode"}, "circuit": {"name": "left", "maxBooting": 1}}
+    claims = [cluster.claim(cluster.machine(name, slot=slot)) for name in ("a1", "a2")]
+    cluster.start(program=previous_operator)
+    cluster.run(10)
+    assert cluster.commands("a1") == cluster.commands("a2") == ["on"]
+    cluster.until("ready", lambda: cluster.phase(claims[0]) == "ready", step=10)
+    cluster.unclaim(claims[0])
+    cluster.until("its node is gone", lambda: cluster.node("a1") is None, within=600, step=10)
+
+
 def test_the_previous_release_serves_a_slot_whose_claim_expired_once_that_word_is_taken_away(cluster):
     cluster.start()
     cluster.claim_by_hand("short", expiresAt=format_time(cluster.time.now()))

@@ -34,6 +34,7 @@
 
 {{- define "homelab-autoscaler.clusterAutoscaler.image" -}}
 {{- $image := .Values.clusterAutoscaler.image }}
-{{- $first := printf "v1.%s.0" (include "homelab-autoscaler.clusterAutoscaler.minor" .) }}
+{{- $minor := include "homelab-autoscaler.clusterAutoscaler.minor" . }}
+{{- $first := get (.Files.Get "cluster-autoscaler-tags.yaml" | fromYaml) $minor | default (printf "v1.%s.0" $minor) }}
 {{- $image.repository }}:{{ $image.tag | default $first }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}

@@ -33,11 +33,12 @@ def patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
 def this_release(ground: Ground, minor: int) -> str:
     """With Cluster Autoscaler for Kubernetes 1.<minor>, at no replica: it would give back what other stories adopt."""
     repository = yaml.safe_load((CHART / "values.yaml").read_text())["clusterAutoscaler"]["image"]["repository"]
+    tag = yaml.safe_load((CHART / "cluster-autoscaler-tags.yaml").read_text()).get(str(minor), f"v1.{minor}.0")
     autoscaler = patch(
         "Deployment",
         AUTOSCALER,
         ("/spec/replicas", 0),
-        (f"{CONTAINER}/image", ground.autoscaler_image or f"{repository}:v1.{minor}.0"),
+        (f"{CONTAINER}/image", ground.autoscaler_image or f"{repository}:{tag}"),
         *((f"{CONTAINER}/args/-", flag) for flag in _HASTE),
     )
     if ground.install == "chart":
