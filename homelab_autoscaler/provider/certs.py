@@ -191,6 +191,9 @@ class SecretMaterial:
             return f"it is not for {', '.join(sorted(missing))}"
         if not signed_by(certificate, root):
             return "it is of another authority"
+        # Made while the clock was ahead. If the authority has not begun either, a new one would not help.
+        if root.not_valid_before_utc <= now < begin:
+            return f"it begins only on {format_time(begin)}"
         # At the end of the authority's own life a renewal would bring nothing.
         renewable = end < root.not_valid_after_utc
         return f"it ends on {format_time(end)}" if renewable and now >= begin + (end - begin) * 2 / 3 else None

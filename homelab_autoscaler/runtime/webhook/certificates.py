@@ -227,6 +227,9 @@ class ManagedCertificates(_Holder):
         if old and not KeyPair(old, b"").valid(now):
             old = b""
             changed = True
+        # Made while the clock was ahead. If the authority has not begun either, a new one would not help.
+        if serving is not None and authority.not_before <= now < serving.not_before:
+            serving = None
         if serving is None or serving.due(now) or not set(options.names) <= serving.names():
             serving = issue(authority, options.names, now, options.certificate_life)
             changed = True

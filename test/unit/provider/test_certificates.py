@@ -172,3 +172,14 @@ def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler
     second = source.load()
     assert first.server.expires_at < clock.now() < min(second.expiry.values())
     assert (second.client_authority, secret(store, "client").data) == (first.client_authority, client)
+
+
+def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(source, clock):
+    source.load()
+    clock.step(timedelta(days=300).total_seconds())
+    source.load()
+    clock.step(timedelta(days=-299).total_seconds())
+    mended = source.load().server
+    assert mended.parsed().not_valid_before_utc <= clock.now()
+    clock.step(timedelta(days=-1000).total_seconds())
+    assert source.load().server == mended

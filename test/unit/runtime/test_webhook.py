@@ -455,6 +455,19 @@ def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed
     x509.load_pem_x509_certificate(certificates.pair.certificate).verify_directly_issued_by(authority)
 
 
+def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(managed):
+    _, clock, make = managed
+    certificates = make()
+    for days in (0, 300, -299):
+        clock.step(days * DAY)
+        certificates.ensure()
+        certificates.check()
+    mended = certificates.pair
+    clock.step(-1000 * DAY)
+    certificates.ensure()
+    assert certificates.pair == mended
+
+
 def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(managed):
     api, clock, make = managed
     certificates = make()
