@@ -29,8 +29,11 @@ if TYPE_CHECKING:
 
 _ENDS_SOON: Final = 3.0
 """Seconds: the one that an ejected pod gets, and what our reading of the server's clock may be off."""
-_SIDE_BY_SIDE: Final = 16
-"""Deletes that are under way at once."""
+_SIDE_BY_SIDE: Final = 48
+"""Deletes that are under way at once: a second wave would wait behind all that the first sets off in the cluster.
+
+Fewer than the connections that the client keeps.
+"""
 _HANGS_AFTER: Final = timedelta(seconds=10)
 """By how much a pod must have outstayed its own grace before it is named as one that does not go."""
 
