@@ -28,8 +28,9 @@ def tell(process, pattern):
     found.append(process.pid)
     lookout.stop()
 lookout = Lookout(Belonging(), tell)
-lookout.arm(Config((), (b"hl-game",), 0.02))
-game = subprocess.Popen(["hl-game", "600"], executable="/bin/sleep")
+name = f"game-{os.urandom(8).hex()}"  # of its own: the processes of other tests are seen too
+lookout.arm(Config((), (name.encode(),), 0.02))
+game = subprocess.Popen([name, "600"], executable="/bin/sleep")
 lookout.run()
 game.kill()
 print("found:", found == [game.pid])

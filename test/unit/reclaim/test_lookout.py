@@ -110,17 +110,18 @@ def test_a_zombie_is_over(watching, started, program, eventually):
     eventually(lambda: b") Z " in Path(f"/proc/{done.pid}/stat").read_bytes())
     with watching("hl-zombie") as seen:
         eventually(lambda: (done.pid, "hl-zombie", "it is over") in seen.passed_over)
-        assert seen.found == []
+        assert done.pid not in dict(seen.found)
 
 
 def test_after_a_match_nothing_is_looked_at_until_it_is_resumed(watching, started, program, eventually):
-    with watching("hl-game", rests=True) as seen:
-        first = started(program("hl-game"), "600")
+    name = f"hl-{os.getpid()}"  # of its own: the program of a test beside this one would be the match
+    with watching(name, rests=True) as seen:
+        first = started(program(name), "600")
         eventually(lambda: seen.found)
         eventually(lambda: seen.lookout.source == "nothing")
         seen.lookout.resume()
         eventually(lambda: len(seen.found) == 2)
-        assert set(seen.found) == {(first.pid, "hl-game")}
+        assert set(seen.found) == {(first.pid, name)}
 
 
 def test_what_is_looked_for_changes_while_it_looks(watching, started, program, eventually):
