@@ -245,8 +245,7 @@ class _Engine:
         self.giving_back = GivingBack(client, self.marks, self.jobs, settings.return_grace)
         self.projection = Projection(client, options.agent_namespace)
         self.protection = Protection(options.own_node, options.own_pod, self.nodes.list)
-        self.slot_writes = SlotWrites(clock)
-        self.reporter = Reporter(client, settings, self.metering, self.slot_writes)
+        self.reporter = Reporter(client, settings, self.metering, SlotWrites(clock))
         volumes = Volumes(client)
         self.farewell = NodeFarewell(self.marks, volumes, recorder, settings)
         self.drainer = Drainer(client, clock, settings.drain_pass)
@@ -502,7 +501,6 @@ def _build_claim_controller(manager: Manager, settings: Settings, options: Assem
         claim_recorder=engine.claim_recorder,
         factory=ClaimFactory(manager.client, manager.clock, settings),
         slot_conditions=engine.slot_conditions,
-        slot_writes=engine.slot_writes,
         farewell=engine.farewell,
         policy=options.policy,
         refusals=engine.refusals,

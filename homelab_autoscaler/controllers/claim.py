@@ -59,7 +59,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.refusals import Refusals
     from homelab_autoscaler.lifecycle.scope import SlotScope
     from homelab_autoscaler.lifecycle.scopes import CachedScopes
-    from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Clock, Lister, Request
     from homelab_autoscaler.settings import Settings
@@ -82,7 +81,6 @@ class ClaimReconciler:
         claim_recorder: ClaimRecorder,
         factory: ClaimFactory,
         slot_conditions: SlotConditions,
-        slot_writes: SlotWrites,
         farewell: NodeFarewell,
         policy: PodPolicy,
         refusals: Refusals,
@@ -97,7 +95,6 @@ class ClaimReconciler:
         self._recorder = claim_recorder
         self._factory = factory
         self._slot_conditions = slot_conditions
-        self._slot_writes = slot_writes
         self._farewell = farewell
         self._policy = policy
         self._refusals = refusals
@@ -376,10 +373,9 @@ class ClaimReconciler:
         if slot.status.last_claim == kept:
             return slot
         log.info("claim digested", slot=slot.name, claim=claim.name, reason=claim.status.reason)
-        with self._slot_writes.replacing(slot):
-            return self._client.patch_status(
-                slot, {"lastClaim": kept.to_replacement()}, resource_version=slot.metadata.resource_version
-            )
+        return self._client.patch_status(
+            slot, {"lastClaim": kept.to_replacement()}, resource_version=slot.metadata.resource_version
+        )
 
     def _let_go(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
         """Take the finalizer off when the machine of this ended claim needs nobody any more."""
