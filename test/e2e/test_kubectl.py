@@ -97,6 +97,8 @@ def test_watching_slots_shows_each_phase(stand, wait_until):
         phases = map(str.strip, watch.stdout)
         seen = list(takewhile(lambda phase: phase != "draining", phases))
         assert "off" in phases, "after it was draining"
+        watch.terminate()
+        assert ["off", *phases][-1] == "off"
     finally:
         watch.terminate()
         watch.communicate(timeout=60)

@@ -106,11 +106,12 @@ def test_a_script_through_env_is_found_by_its_path(watching, started, tmp_path, 
 
 
 def test_a_zombie_is_over(watching, started, program, eventually):
-    done = started(program("hl-zombie"), "0")
+    name = f"over-{os.getpid()}"
+    done = started(program(name), "0")
     eventually(lambda: b") Z " in Path(f"/proc/{done.pid}/stat").read_bytes())
-    with watching("hl-zombie") as seen:
-        eventually(lambda: (done.pid, "hl-zombie", "it is over") in seen.passed_over)
-        assert done.pid not in dict(seen.found)
+    with watching(name) as seen:
+        eventually(lambda: (done.pid, name, "it is over") in seen.passed_over)
+        assert seen.found == []
 
 
 def test_after_a_match_nothing_is_looked_at_until_it_is_resumed(watching, started, program, eventually):
