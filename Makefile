@@ -124,16 +124,15 @@ test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest Pyt
 
 .PHONY: test-cluster
 test-cluster: $(STAMP) ## The life of an installation, on the sandbox or on a cluster of yours (docs/e2e.md; ARGS go to pytest)
-	@$(BIN)/python -m pytest -v --tb=short -m cluster -p no:randomly test/e2e/cluster $(ARGS)
-
-KIND_ENV := $(abspath $(VENV))/kind
+	@$(BIN)/python -m pytest -v --tb=short -m 'cluster and not kubelet' -p no:randomly test/e2e/cluster $(ARGS)
 
 .PHONY: e2e
-e2e: $(STAMP) ## The same with the image on kind (needs Docker or Podman, else "Error 69"; and kind or micromamba)
-	@$(BIN)/python hack/kind/run.py --check $(ENGINE:%=--engine=%) $(ARGS)
-	@command -v "$${KIND:-kind}" >/dev/null || test -x $(KIND_ENV)/bin/kind || \
-		$(CONDA) $(KIND_ENV) --no-deps kubernetes-kind=0.31.0
-	@PATH="$$PATH:$(KIND_ENV)/bin" $(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
+e2e: $(STAMP) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
+ifeq ($(OFFLINE),1)
+	@$(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python $(ARGS)
+else
+	@$(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
+endif
 
 # The image and a release: docs/image.md has these variables.
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml)

@@ -4,10 +4,13 @@ Whoever reaches it can start and stop the containers that it was given, and no o
 """
 
 import argparse
+import asyncio
 import json
+import secrets
 import socket
 import subprocess
 import sys
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 
 from aiohttp import web
@@ -27,6 +30,7 @@ class Container:
 
     def __init__(self, engine: str, name: str, ledger: PowerLedger) -> None:
         self.name = name
+        self.mac = b"\x02" + secrets.token_bytes(5)
         self._engine = engine
         self._ledger = ledger
         self._stop: subprocess.Popen[bytes] | None = None
@@ -81,10 +85,24 @@ class Container:
         return {"name": self.name, "node": self.name, "on": self.power is not Power.OFF}
 
 
+class NetworkCards(asyncio.DatagramProtocol):
+    """Starts a stopped container when a Wake-on-LAN magic packet for its MAC address arrives."""
+
+    def __init__(self, machines: list[Container]) -> None:
+        self._machines = machines
+
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        """Like a real card, ignore the packet while the machine is on."""
+        for machine in self._machines:
+            if b"\xff" * 6 + machine.mac * 16 in data and machine.power is Power.OFF:
+                machine.command("on", f"magic packet from {addr[0]}")
+
+
 class Endpoint:
     """Serves containers."""
 
-    def __init__(self, engine: str, names: list[str]) -> None:
+    def __init__(self, engine: str, names: list[str], wake_on_lan: socket.socket | None) -> None:
+        self._wake_on_lan = wake_on_lan
         self._ledger = PowerLedger(lambda: datetime.now(UTC))
         self._machines = {name: Container(engine, name, self._ledger) for name in names}
         self.app = web.Application()
@@ -94,6 +112,19 @@ class Endpoint:
         self.app.router.add_post("/machines/{name}/events", self._event)
         self.app.router.add_get("/ledger", self._entries)
         RedfishFace(lambda: list(self._machines.values()), self._machine, _body).add_to(self.app)
+        if wake_on_lan:
+            self.app.router.add_get("/machines/{name}/wake-on-lan", self._show_wake_on_lan)
+            self.app.cleanup_ctx.append(self._receive_magic_packets)
+
+    async def _receive_magic_packets(self, _app: web.Application) -> AsyncIterator[None]:
+        cards = NetworkCards(list(self._machines.values()))
+        transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(lambda: cards, sock=self._wake_on_lan)
+        yield
+        transport.close()
+
+    async def _show_wake_on_lan(self, request: web.Request) -> web.Response:
+        mac = self._machine(request).mac.hex(":")
+        return web.json_response({"mac": mac, "port": self._wake_on_lan.getsockname()[1]})
 
     def _machine(self, request: web.Request) -> Container:
         name = request.match_info["name"]
@@ -138,14 +169,19 @@ def main() -> None:
     parser.add_argument("--engine", default="docker", help="program that knows start, stop, kill and inspect")
     parser.add_argument("--address", default="127.0.0.1", help="IPv4 address to listen on")
     parser.add_argument("--port", type=int, default=0, help="by default a free one")
+    parser.add_argument("--wake-on-lan", action="store_true", help="also receive magic packets on a free UDP port")
     parser.add_argument("machines", nargs="+", help="names of the containers, which are those of their nodes")
     options = parser.parse_args()
     try:
         listener = socket.create_server((options.address, options.port))
     except (OSError, OverflowError) as error:
         sys.exit(f"--address {options.address} --port {options.port}: {error}; name an address of this computer")
+    wake_on_lan = None
+    if options.wake_on_lan:
+        wake_on_lan = socket.socket(type=socket.SOCK_DGRAM)
+        wake_on_lan.bind(("", 0))  # A socket that is bound to a unicast address receives no broadcasts.
     print(f"http://{authority(listener)}", flush=True)
-    web.run_app(Endpoint(options.engine, options.machines).app, sock=listener, print=None)
+    web.run_app(Endpoint(options.engine, options.machines, wake_on_lan).app, sock=listener, print=None)
 
 
 if __name__ == "__main__":

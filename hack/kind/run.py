@@ -1,50 +1,52 @@
-"""`make e2e`: the stories of test/e2e/cluster on a cluster of kind. Further arguments go to pytest.
+"""`make e2e`: run the scenarios of test/e2e/cluster on a kind cluster. Unknown arguments are passed to pytest.
 
-Exit codes: 0 the stories passed; 69 there is no container engine, and nothing was run; any other: a failure.
+Exit codes: 0 if the scenarios passed; 69 if there is no container engine and nothing was run; otherwise a failure.
 """
 
 import argparse
 import contextlib
 import json
 import os
+import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.append(str(ROOT / "test" / "support"))
-
-import previous  # noqa: E402 - found by the line above
-import pytest  # noqa: E402
-
 KIND = os.environ.get("KIND", "kind")
 CLUSTER = os.environ.get("KIND_CLUSTER", "homelab-e2e")
 CONTROL_PLANE = f"{CLUSTER}-control-plane"
-# With a host, Docker and Podman agree on the name; with a tag other than "latest", no kubelet tries to pull it.
+TOOLS = ("kubernetes-kind=0.31.0", "kubernetes-helm=4.2.0")
+# With a host name, Docker and Podman agree on the name. With a tag other than "latest", the kubelet does not pull it.
 IMAGE = "localhost/homelab-autoscaler:e2e"
-PREVIOUS_IMAGE = f"{IMAGE}-previous"
-# Through the API a container is only ever asked to end. The runtime kills it.
-KILL = "crictl stop --timeout 0 $(crictl ps --quiet --name '^manager$')"
+UPGRADE_IMAGE = f"{IMAGE}-upgrade"
+# The Kubernetes API cannot send SIGKILL without SIGTERM. The list also contains containers that have already exited.
+KILL = """for id in $(ctr -n k8s.io containers list --quiet 'labels."io.kubernetes.container.name"==manager'); do
+  ctr -n k8s.io tasks kill --signal KILL $id || true
+done"""
+INSTALL_SSHD = "command -v sshd || { apt-get update -qq && apt-get install -qq -y openssh-server; }"
 
 
-def run(*command: str | Path) -> None:
-    """Show a command and run it. Raises CalledProcessError."""
+def run(*command: str | Path, cwd: Path = ROOT) -> None:
+    """Print a command and run it. Raises CalledProcessError."""
     print("+", shlex.join(map(str, command)), flush=True)
-    subprocess.run(command, cwd=ROOT, check=True)
+    subprocess.run(command, cwd=cwd, check=True)
 
 
-def words_of(*command: str) -> list[str]:
-    """What a command prints. Raises CalledProcessError."""
-    return subprocess.check_output(command, text=True).split()
+def output_of(*command: str) -> str:
+    """Return the output of a command. Raises CalledProcessError."""
+    return subprocess.check_output(command, text=True).strip()
 
 
-def answers(engine: str) -> bool:
-    """Whether it is there; a client without its daemon is not."""
+def is_working(engine: str) -> bool:
+    """Return whether the engine is installed and its daemon, if it has one, is running."""
     try:
         subprocess.run([engine, "info"], capture_output=True, timeout=60, check=True)
     except (OSError, subprocess.SubprocessError):
@@ -52,19 +54,28 @@ def answers(engine: str) -> bool:
     return True
 
 
-def build(engine: str) -> dict[str, str]:
-    """Build this release and the one before; returns the variables that name their images."""
+def install_tools() -> None:
+    """Install kind and Helm into the virtual environment if one of them is not on the PATH."""
+    prefix = Path(sys.prefix, "kind")
+    os.environ["PATH"] += f"{os.pathsep}{prefix / 'bin'}"
+    if not (shutil.which(KIND) and shutil.which("helm")):
+        run("micromamba", "create", "-q", "-y", "-c", "conda-forge", "-p", prefix, "--no-deps", *TOOLS)
+
+
+def build(engine: str) -> None:
+    """Build the working tree twice. The second build has another version number, which the operator logs."""
     run("make", "image", f"IMAGE={IMAGE}", f"ENGINE={engine}")
-    try:
-        run(engine, "build", "--tag", PREVIOUS_IMAGE, previous.release().root)
-    except pytest.skip.Exception:
-        return {"E2E_IMAGE": IMAGE}  # A checkout without history: the story of the upgrade will say so.
-    return {"E2E_IMAGE": IMAGE, "E2E_PREVIOUS_IMAGE": PREVIOUS_IMAGE}
+    with tempfile.TemporaryDirectory() as folder:
+        copy = Path(folder, "source")
+        shutil.copytree(ROOT, copy, symlinks=True, ignore=shutil.ignore_patterns(".git", ".venv*", "build", "dist"))
+        project = copy / "pyproject.toml"
+        project.write_text(re.sub(r'(?m)^(version = "[^"]+)', r"\1+upgrade", project.read_text(), count=1))
+        run("make", "image", f"IMAGE={UPGRADE_IMAGE}", f"ENGINE={engine}", cwd=copy)
 
 
 @contextlib.contextmanager
 def cluster(options: argparse.Namespace) -> Iterator[None]:
-    """A new cluster, at KUBECONFIG, for the block. After a failure the logs of its nodes are kept."""
+    """Create a cluster at KUBECONFIG and delete it afterwards. After a failure, keep the logs of its nodes."""
     name = f"--name={CLUSTER}"
     image = [f"--image={options.node_image}"] if options.node_image else []
     try:
@@ -75,89 +86,155 @@ def cluster(options: argparse.Namespace) -> Iterator[None]:
             run(KIND, "export", "logs", name, options.folder / "logs")
         raise
     finally:
-        if options.keep:
-            print(f"Kept: KUBECONFIG={os.environ['KUBECONFIG']}; `{KIND} delete cluster {name}` removes it")
-        else:
-            run(KIND, "delete", "cluster", name)
+        run(KIND, "delete", "cluster", name)
 
 
-def furnish(engine: str, images: list[str]) -> None:
-    """Give every node the images, while all are on, and keep the cluster's DNS off the machines."""
-    for image in images:
-        with tempfile.TemporaryDirectory() as folder:  # `kind load docker-image` knows Docker alone.
-            run(engine, "save", "--output", f"{folder}/image.tar", image)
-            run(KIND, "load", "image-archive", f"--name={CLUSTER}", f"{folder}/image.tar")
-    # Cluster Autoscaler needs it to find the manager, and gives back no machine with a pod of kube-system.
+def prepare_nodes(engine: str, workers: list[str], images: list[str]) -> None:
+    """Load the images, install sshd on the workers and move the cluster's DNS to the control plane."""
+    # Cluster Autoscaler needs DNS to find the operator, and does not remove a node that runs a pod of kube-system.
     pinned = {"spec": {"template": {"spec": {"nodeSelector": {"kubernetes.io/hostname": CONTROL_PLANE}}}}}
     kubectl = (engine, "exec", CONTROL_PLANE, "kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "-nkube-system")
     run(*kubectl, "patch", "deployment/coredns", f"--patch={json.dumps(pinned)}")
+    for image in images:
+        with tempfile.TemporaryDirectory() as folder:  # `kind load docker-image` supports only Docker.
+            run(engine, "save", "--output", f"{folder}/image.tar", image)
+            run(KIND, "load", "image-archive", f"--name={CLUSTER}", f"{folder}/image.tar")
+    for worker in workers:
+        run(engine, "exec", worker, "sh", "-c", INSTALL_SSHD)
+        if engine == "docker":  # Otherwise Docker can restart a worker that has powered itself off.
+            run(engine, "update", "--restart=no", worker)
     run(*kubectl, "rollout", "status", "deployment/coredns", "--timeout=5m")
 
 
 @contextlib.contextmanager
-def power_endpoint(engine: str, address: str | None) -> Iterator[str]:
-    """Serves the workers for the block; gives its URL, which the control plane was seen to reach."""
+def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iterator[str]:
+    """Run the power endpoint, check that the control plane can reach it, and yield its URL."""
     gateway = "--format={{range .NetworkSettings.Networks}}{{.Gateway}} {{end}}"
-    address = address or next(iter(words_of(engine, "inspect", gateway, CONTROL_PLANE)), "127.0.0.1")
-    workers = sorted(set(words_of(KIND, "get", "nodes", f"--name={CLUSTER}")) - {CONTROL_PLANE})
-    command = [sys.executable, HERE / "power_endpoint.py", f"--engine={engine}", f"--address={address}", *workers]
+    address = address or next(iter(output_of(engine, "inspect", gateway, CONTROL_PLANE).split()), "127.0.0.1")
+    flags = [f"--engine={engine}", f"--address={address}", "--wake-on-lan"]
+    command = [sys.executable, HERE / "power_endpoint.py", *flags, *workers]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             url = process.stdout.readline().strip()
             look = [engine, "exec", CONTROL_PLANE, "curl", "-fsS", "--noproxy", "*", "-m", "30", f"{url}/machines"]
             if not url or subprocess.call(look, stdout=subprocess.DEVNULL):
                 sys.exit(
-                    f"e2e: the cluster does not reach this computer at {url or address}: let it through the firewall, "
-                    "or name another address of this computer with --address"
+                    f"e2e: the cluster cannot reach this computer at {url or address}: allow it in the firewall, "
+                    "or pass another address of this computer with --address"
                 )
             yield url
         finally:
             process.terminate()
 
 
-def tell(engine: str, options: argparse.Namespace, for_pytest: list[str]) -> None:
-    """Build, create, load, run the stories, delete. Raises CalledProcessError for the step that failed."""
+@contextlib.contextmanager
+def recorded(engine: str, options: argparse.Namespace) -> Iterator[dict[str, str]]:
+    """Yield the facts about this run. Afterwards, print them with the result and write them to result.txt."""
+    started = time.monotonic() - options.setup_seconds
+    facts = {
+        "Result": "FAILED",
+        "Node image": options.node_image or "the default of kind",
+        "Autoscaler": options.autoscaler_image or "Cluster Autoscaler",
+        "kind": output_of(KIND, "version"),
+        "Engine": output_of(engine, "--version"),
+        "Helm": output_of("helm", "version", "--short"),
+    }
+    try:
+        yield facts
+        facts["Result"] = "passed"
+    finally:
+        facts["Total time"] = f"{time.monotonic() - started:.0f} s"
+        text = "".join(f"{name}: {value}\n" for name, value in facts.items())
+        (options.folder / "result.txt").write_text(text)
+        print(f"\n{text}", end="")
+
+
+@contextlib.contextmanager
+def timed(facts: dict[str, str], name: str, already: int = 0) -> Iterator[None]:
+    """Add the duration of the block to the facts."""
+    started = time.monotonic() - already
+    try:
+        yield
+    finally:
+        facts[name] = f"{time.monotonic() - started:.0f} s"
+
+
+def run_scenarios(engine: str, options: argparse.Namespace, for_pytest: list[str]) -> None:
+    """Build the images, create the cluster, run pytest and delete the cluster. Raises CalledProcessError."""
+    install_tools()
     options.folder.mkdir(parents=True, exist_ok=True)
     os.environ.update(KIND_EXPERIMENTAL_PROVIDER=engine, KUBECONFIG=str(options.folder / "kubeconfig"))
-    if CLUSTER in words_of(KIND, "get", "clusters"):
-        sys.exit(f'e2e: there is a cluster "{CLUSTER}": `{KIND} delete cluster --name={CLUSTER}`, or set KIND_CLUSTER')
-    images = build(engine)
-    with cluster(options):
-        furnish(engine, list(images.values()))
-        with power_endpoint(engine, options.address) as url:
-            kill = shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL])
-            os.environ.update(images, E2E_POWER_URL=url, E2E_POWER_URL_IN_CLUSTER=url, E2E_KILL_COMMAND=kill)
-            run("make", "test-cluster", f"ARGS={shlex.join(for_pytest)}")
+    if CLUSTER in output_of(KIND, "get", "clusters").split():
+        sys.exit(f'e2e: the cluster "{CLUSTER}" exists: `{KIND} delete cluster --name={CLUSTER}`, or set KIND_CLUSTER')
+    images = {"E2E_IMAGE": IMAGE, "E2E_UPGRADE_IMAGE": UPGRADE_IMAGE}
+    if options.autoscaler_image:
+        images["E2E_AUTOSCALER_IMAGE"] = options.autoscaler_image
+    with recorded(engine, options) as facts, contextlib.ExitStack() as stack:
+        with timed(facts, "Build time", options.setup_seconds):
+            if options.build != "skip":
+                build(engine)
+        with timed(facts, "Cluster time"):
+            stack.enter_context(cluster(options))
+            workers = sorted(set(output_of(KIND, "get", "nodes", f"--name={CLUSTER}").split()) - {CONTROL_PLANE})
+            prepare_nodes(engine, workers, list(images.values()))
+            url = stack.enter_context(power_endpoint(engine, workers, options.address))
+        facts["Kubernetes"] = output_of(engine, "exec", CONTROL_PLANE, "cat", "/kind/version")
+        facts["Runtime"] = output_of(engine, "exec", CONTROL_PLANE, "containerd", "--version")
+        os.environ.update(
+            images,
+            E2E_POWER_URL=url,
+            E2E_VALUES=str(HERE / "values.yaml"),
+            E2E_KILL_COMMAND=shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL]),
+            E2E_EXEC_COMMAND=f"{engine} exec --interactive",
+        )
+        with timed(facts, "Scenario time"):
+            if options.shell:
+                facts["Scenarios"] = "none, because of --shell"
+                run(os.environ.get("SHELL", "sh"))
+            else:
+                facts["Scenarios"] = shlex.join(for_pytest) or "all"
+                run("make", "test-cluster", f"ARGS={shlex.join(['-m', 'cluster', *for_pytest])}")
 
 
-def main() -> int:
-    """Returns the exit code."""
+def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
+    """Return the options of this program and the arguments for pytest."""
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
-    parser.add_argument("--engine", choices=("docker", "podman"), help="by default the first of them that answers")
-    parser.add_argument("--node-image", help="kind's image of a node, and so the version of Kubernetes")
-    parser.add_argument("--address", help="of this computer, for pods; by default the gateway of kind's network")
-    parser.add_argument("--keep", action="store_true", help="do not delete the cluster")
-    parser.add_argument("--check", action="store_true", help="only look for an engine")
+    parser.add_argument("--engine", choices=("docker", "podman"), help="default: the first of them that works")
+    parser.add_argument("--node-image", help="kind node image, which determines the Kubernetes version")
+    parser.add_argument("--autoscaler-image", help="local image to run instead of Cluster Autoscaler")
+    parser.add_argument("--address", help="address of this computer for pods; default: the gateway of kind's network")
+    parser.add_argument("--shell", action="store_true", help="start a shell instead of pytest")
+    parser.add_argument("--check", action="store_true", help="only check that an engine works")
+    parser.add_argument("--build", choices=("only", "skip"), help="only build the operator's images, or reuse them")
+    parser.add_argument("--setup-seconds", type=int, default=0, help="time that the caller has spent on building")
     parser.add_argument(
         "--folder",
         type=lambda text: Path(text).resolve(),
         default=ROOT / "build" / "e2e" / CLUSTER,
-        help="for the kubeconfig and the logs of nodes",
+        help="directory for the kubeconfig, the result and the logs of the nodes",
     )
-    options, for_pytest = parser.parse_known_args()
+    return parser.parse_known_args()
+
+
+def main() -> int:
+    """Return the exit code."""
+    options, for_pytest = parse_arguments()
     engines = [options.engine] if options.engine else ["docker", "podman"]
-    engine = next(filter(answers, engines), None)
+    engine = next(filter(is_working, engines), None)
     if engine is None:
-        print(f"e2e: NOT RUN: no container engine answers; start {' or '.join(engines)}", file=sys.stderr)
+        advice = f"start {' or '.join(engines)}, or use `make e2e OFFLINE=1`"
+        print(f"e2e: NOT RUN: no container engine is working; {advice}", file=sys.stderr)
         return os.EX_UNAVAILABLE
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # The cluster is deleted then too.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Delete the cluster in this case too.
     try:
-        if not options.check:
-            tell(engine, options, for_pytest)
+        if options.build == "only":
+            build(engine)
+        elif not options.check:
+            run_scenarios(engine, options, for_pytest)
     except subprocess.CalledProcessError as error:
-        sys.exit(f"e2e: FAILED: `{shlex.join(map(str, error.cmd))}` ended with code {error.returncode}")
+        sys.exit(f"e2e: FAILED: `{shlex.join(map(str, error.cmd))}` exited with code {error.returncode}")
     except FileNotFoundError as error:
-        sys.exit(f"e2e: FAILED: there is no program {error.filename}: put it on the PATH")
+        sys.exit(f"e2e: FAILED: {error.filename} was not found: install it and put it on the PATH")
     except KeyboardInterrupt:
         sys.exit("e2e: FAILED: interrupted")
     return 0

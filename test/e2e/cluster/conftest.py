@@ -9,6 +9,7 @@ import pytest
 from grounds import evidence
 from grounds.cluster import connected
 from grounds.ground import POWER_URL, Ground
+from grounds.installers import autoscaler_image
 from grounds.machines import Machine, switch_by_hand
 from grounds.pool import Pool
 from grounds.power import PowerEndpoint
@@ -20,6 +21,7 @@ from installed.world import ROOT
 from kube_sandbox.quantity import parse_quantity
 
 KEPT = ROOT / "build" / "e2e" / time.strftime("%Y%m%d-%H%M%S")
+ENVIRONMENT = pytest.StashKey[str]()
 TOLD = pytest.StashKey[tuple]()
 
 
@@ -43,8 +45,12 @@ def ground(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def cluster(ground):
+def cluster(pytestconfig, ground):
     with connected(ground) as found:
+        pytestconfig.stash[ENVIRONMENT] = (
+            f"Kubernetes {found.get('/version')['gitVersion']}, installed with {ground.install}, "
+            f"autoscaler {autoscaler_image(ground, found)}"
+        )
         yield found
 
 
@@ -64,9 +70,9 @@ def product(ground, cluster):
 
 
 @pytest.fixture(scope="session")
-def machines(product, cluster, power):
+def machines(product, ground, cluster, power):
     """After `product`, which refuses a cluster that is in use."""
-    found = [Machine(name, node, power, cluster) for name, node in power.nodes().items()]
+    found = [Machine(name, node, power, cluster, ground.exec_command) for name, node in power.nodes().items()]
     if len(found) < 2:
         pytest.exit(f"{POWER_URL} lists {len(found)} machines: the stories need two", pytest.ExitCode.USAGE_ERROR)
     return found[:2]
@@ -90,9 +96,9 @@ def undeclared(request, ground, cluster, power, product, capacity):
 
 
 @pytest.fixture
-def pool(undeclared, product, machines):
+def pool(request, undeclared, product, machines):
     """This release leads, the machines are off, and there is a group without slots."""
-    product.install()
+    product.install(host_access=request.node.get_closest_marker("kubelet") is not None)
     switch_by_hand(*machines, on=False)
     undeclared.declare_group()
     return undeclared
@@ -133,10 +139,13 @@ def _or_say_why_not(report):
         report.user_properties.append(("kept", f"Not all could be read: {error!r}"))
 
 
-def pytest_terminal_summary(terminalreporter):
+def pytest_terminal_summary(terminalreporter, config):
     for outcome in ("passed", "failed", "error"):
         for report in terminalreporter.stats.get(outcome, []):
             properties = getattr(report, "user_properties", ())
             if texts := [text for name, text in properties if name in ("timeline", "kept") and text]:
                 terminalreporter.section(f"{report.head_line}: {outcome}", "-")
                 terminalreporter.line("\n".join(texts))
+    if ENVIRONMENT in config.stash:
+        terminalreporter.section("test environment", "-")
+        terminalreporter.line(config.stash[ENVIRONMENT])

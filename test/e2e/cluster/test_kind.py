@@ -1,6 +1,7 @@
 """hack/kind as processes. No container runs: a script plays engine, kind and make, and a container is a file."""
 
 import os
+import socket
 import subprocess
 import sys
 
@@ -31,6 +32,7 @@ case "$call" in
   "kind delete "*) : >clusters;;
   "kind get clusters") cat clusters;;
   "kind get nodes "*) echo two homelab-e2e-control-plane one;;
+  "make image "*) grep '^version = ' "$OLDPWD/pyproject.toml" >>versions;;
   "make test-cluster "*) env -0 >environment;;
 esac
 """
@@ -38,7 +40,7 @@ esac
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    for name in ("docker", "podman", "kind", "make"):
+    for name in ("docker", "podman", "kind", "helm", "make"):
         (tmp_path / name).write_text(STAND_IN)
         (tmp_path / name).chmod(0o755)
     for name, text in {"one": "true", "two": "true", "clusters": ""}.items():
@@ -59,7 +61,10 @@ def test_without_an_engine_one_line_says_so_and_the_code_is_its_own(host):
     done = run(host, fails="* info")
 
     assert (done.returncode, done.stdout) == (69, "")
-    assert done.stderr == "e2e: NOT RUN: no container engine answers; start docker or podman\n"
+    assert (
+        done.stderr
+        == "e2e: NOT RUN: no container engine is working; start docker or podman, or use `make e2e OFFLINE=1`\n"
+    )
 
 
 @pytest.mark.parametrize(("fails", "code"), [("", 0), ("make test-cluster *", 1)])
@@ -68,9 +73,13 @@ def test_the_stories_get_a_ground_of_which_nothing_is_left_however_they_end(host
 
     assert done.returncode == code, done.stderr
     calls = (host / "calls").read_text()
-    assert "make test-cluster ARGS=-k 'drain or cut'" in calls
+    assert "make test-cluster ARGS=-m cluster -k 'drain or cut'" in calls
     assert ("kind export logs" in calls, (host / "clusters").read_text()) == (bool(code), "")
+    result = (host / "result.txt").read_text().splitlines()
+    assert {f"Result: {'FAILED' if code else 'passed'}", "Autoscaler: Cluster Autoscaler"} <= set(result)
     if not code:
+        first, second = (host / "versions").read_text().splitlines()
+        assert first != second
         ground = Ground.of(dict(entry.partition("=")[::2] for entry in (host / "environment").read_text().split("\0")))
         assert ground.kubeconfig == str(host / "kubeconfig")
         assert f"make image IMAGE={ground.image} " in calls
@@ -88,7 +97,7 @@ def test_a_cluster_that_was_there_is_left_alone(host):
 
 @pytest.fixture
 def url(host):
-    command = [sys.executable, KIND / "power_endpoint.py", "one", "two"]
+    command = [sys.executable, KIND / "power_endpoint.py", "--wake-on-lan", "one", "two"]
     environment = os.environ | {"FAILS": "docker start two"}
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
         yield process.stdout.readline().strip()
@@ -124,3 +133,17 @@ def test_the_endpoint_switches_its_containers_and_no_others(host, url):
         "one on unchanged",
         "two on refused",
     ]
+
+
+def test_endpoint_starts_only_the_stopped_container_that_a_magic_packet_names(host, url):
+    power = PowerEndpoint(url)
+    power.cut("one")
+    cards = {name: power.wake_on_lan(name) for name in ("one", "two")}
+
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        for name, repetitions in (("one", 15), ("two", 16), ("one", 16)):
+            mac = bytes.fromhex(cards[name]["mac"].replace(":", ""))
+            sender.sendto(b"\xff" * 6 + mac * repetitions, ("127.0.0.1", cards[name]["port"]))
+
+    eventually(lambda: power.is_on("one"), "the container is running")
+    assert [(entry.machine, entry.sender) for entry in power.ledger()] == [("one", "magic packet from 127.0.0.1")]

@@ -46,6 +46,9 @@ class Cluster:
             if error.status != 404:
                 raise
 
+    def minor_version(self) -> int:
+        return int(self.get("/version")["minor"].rstrip("+"))
+
     def logs(self, namespace: str) -> dict[str, str]:
         """What can be had of the logs of a namespace's pods, by names for files."""
         pods = f"/api/v1/namespaces/{namespace}/pods"

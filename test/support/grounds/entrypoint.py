@@ -1,16 +1,16 @@
 """What a pod of the installation runs in the sandbox: the program of its image, with the token of its account."""
 
 import fcntl
+import importlib.metadata
 import json
 import os
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 import yaml
 
-PREVIOUS_TAG = "e2e-previous"
+UPGRADE_TAG = "e2e-upgrade"
 
 
 def _as_administrator(*arguments: str) -> str:
@@ -33,12 +33,14 @@ def _manager(image: str, arguments: list[str]) -> list[str]:
     fcntl.flock(pid, fcntl.LOCK_EX)
     os.set_inheritable(pid, True)
     Path(os.environ["PID_FILE"]).write_text(str(os.getpid()))
-    if not image.endswith(PREVIOUS_TAG):
-        return [sys.executable, "-m", "homelab_autoscaler.cli", *arguments]
-    import previous  # noqa: PLC0415 - it brings pytest along, which the other starts need not wait for
-
-    tempfile.tempdir = str(Path.home())  # What is unpacked goes with the pod.
-    return [*previous.release().command, *arguments]
+    if image.endswith(UPGRADE_TAG):
+        # The second build has the same code and another version. Python reads the first metadata on its path.
+        version = f"{importlib.metadata.version('homelab-autoscaler')}+upgrade"
+        metadata = Path.home() / "upgrade" / f"homelab_autoscaler-{version}.dist-info" / "METADATA"
+        metadata.parent.mkdir(parents=True, exist_ok=True)
+        metadata.write_text(f"Name: homelab-autoscaler\nVersion: {version}\n")
+        os.environ["PYTHONPATH"] = f"{metadata.parents[1]}{os.pathsep}{os.environ['PYTHONPATH']}"
+    return [sys.executable, "-m", "homelab_autoscaler.cli", *arguments]
 
 
 def _autoscaler(arguments: list[str]) -> list[str]:

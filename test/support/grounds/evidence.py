@@ -10,17 +10,20 @@ from rich.console import Console
 
 from grounds import workload
 from grounds.cluster import Cluster
-from grounds.pool import CLAIMS, GROUPS, JOBS, SLOTS, Pool
+from grounds.pool import CLAIMS, GROUPS, JOBS, RECLAIMS, SCHEDULES, SLOTS, Pool
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_simulation.demo import summary
 
-_NAMESPACES = (OWN, POOLS_NAMESPACE, workload.NAMESPACE)
+_AGENT = "homelab-autoscaler-agent"
+_NAMESPACES = (OWN, POOLS_NAMESPACE, _AGENT, workload.NAMESPACE)
 # No Secrets, and nothing of other people's namespaces: the folder may be handed on.
 _OBJECTS = {
     "groups": [GROUPS],
     "slots": [SLOTS],
     "claims": [CLAIMS],
+    "reclaims": [RECLAIMS],
+    "schedules": [SCHEDULES],
     "jobs": [JOBS],
     "nodes": ["/api/v1/nodes"],
     "pods": [f"/api/v1/namespaces/{name}/pods" for name in _NAMESPACES],
@@ -52,6 +55,6 @@ def keep(cluster: Cluster, folder: Path, files: dict[str, str]) -> None:
         for body in found:
             body["metadata"].pop("managedFields", None)
         (folder / f"{name}.yaml").write_text(yaml.safe_dump_all(found))
-    for namespace in (OWN, POOLS_NAMESPACE):
+    for namespace in (OWN, POOLS_NAMESPACE, _AGENT):
         for name, text in cluster.logs(namespace).items():
             (folder / name).write_text(text)

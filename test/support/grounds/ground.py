@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Annotated, Literal, Self
 
-from pydantic import BaseModel, ConfigDict, DirectoryPath, Field, PositiveFloat, ValidationError
+from pydantic import BaseModel, ConfigDict, DirectoryPath, Field, FilePath, PositiveFloat, ValidationError
 
 POWER_URL = "E2E_POWER_URL"
 """Without it KUBECONFIG is not looked at: nobody's cluster is used by accident."""
@@ -21,11 +21,14 @@ class Ground(BaseModel):
     power_url: _Url
     power_url_in_cluster: _Url | None = None
     image: _Text
-    previous_image: _Text | None = None
+    upgrade_image: _Text | None = None
     autoscaler_image: _Text | None = None
-    install: Literal["kustomize", "chart"] = "kustomize"
+    install: Literal["helm", "kustomize"] = "helm"
+    values: FilePath | None = None
     component: DirectoryPath | None = None
     kill_command: _Text | None = None
+    exec_command: _Text | None = None
+    logs: DirectoryPath | None = None
     patience: PositiveFloat = 600
 
     @classmethod

@@ -1,5 +1,7 @@
 """The two machines of the stories: their true power, and their nodes."""
 
+import shlex
+import subprocess
 from dataclasses import dataclass
 
 from grounds.cluster import Cluster
@@ -17,6 +19,7 @@ class Machine:
     node_name: str
     power: PowerEndpoint
     cluster: Cluster
+    exec_command: str | None
 
     def is_on(self) -> bool:
         return self.power.is_on(self.name)
@@ -26,6 +29,15 @@ class Machine:
 
     def is_ready(self) -> bool:
         return condition_is(self.node() or {}, "Ready")
+
+    def address(self) -> str:
+        return next(item["address"] for item in self.node()["status"]["addresses"] if item["type"] == "InternalIP")
+
+    def run(self, script: str) -> None:
+        """Run a shell script as root on the machine, outside any pod."""
+        assert self.exec_command, "this scenario runs commands on a machine: set E2E_EXEC_COMMAND (docs/e2e.md)"
+        command = [*shlex.split(self.exec_command), self.name, "sh", "-e"]
+        subprocess.run(command, input=script, text=True, check=True, timeout=90)
 
     def keep_manager_away(self) -> None:
         """Before its slot is declared, only this label says that the machine will be switched off."""

@@ -13,10 +13,12 @@ from homelab_simulation.demo import pool as demo
 from homelab_simulation.demo.summary import Command
 from homelab_simulation.machines.machine import HAND
 
-GROUPS, SLOTS, CLAIMS = (
-    f"/apis/{API}/namespaces/{POOLS_NAMESPACE}/{kind}" for kind in ("groups", "nodes", "nodeclaims")
+_SCHEDULE_API = "5spot.finos.org/v1alpha1"
+GROUPS, SLOTS, CLAIMS, RECLAIMS = (
+    f"/apis/{API}/namespaces/{POOLS_NAMESPACE}/{kind}" for kind in ("groups", "nodes", "nodeclaims", "nodereclaims")
 )
 JOBS = f"/apis/batch/v1/namespaces/{POOLS_NAMESPACE}/jobs"
+SCHEDULES = f"/apis/{_SCHEDULE_API}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
 _SECRETS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/secrets"
 # It runs in the product's image, which has Python and no curl.
 _SCRIPT = """\
@@ -38,6 +40,7 @@ class Pool:
         self._power = power
         self._capacity = capacity
         self._before = len(power.ledger())
+        self._secrets = [demo.CREDENTIALS]
         self._seen: dict[str, dict] = {}
 
     def script(self, machine: Machine, command: str, code: int = 0) -> dict:
@@ -48,7 +51,9 @@ class Pool:
     def slot_body(self, machine: Machine, *, driver: bool = False, **spec) -> dict:
         """Switched by scripts; with `driver` by the product's own for Redfish, where the endpoint speaks that."""
         switching = {"startupPodSpec": self.script(machine, "on"), "shutdownPodSpec": self.script(machine, "off")}
-        if driver and self._power.speaks_redfish():
+        if "power" in spec:
+            switching = {}
+        elif driver and self._power.speaks_redfish():
             switching = {"power": demo.power(machine.name, self._url)}
         return {
             "apiVersion": API,
@@ -71,6 +76,26 @@ class Pool:
         """See `slot_body`. Returns when the manager has looked at the slot."""
         self._cluster.create(SLOTS, self.slot_body(machine, **options))
         self._cluster.until(f"{machine.name} has a phase", lambda: self.phase(machine))
+
+    def create_secret(self, name: str, data: dict[str, str]) -> None:
+        self._secrets.append(name)
+        self._cluster.create(_SECRETS, {"metadata": {"name": name}, "stringData": data})
+
+    def create_schedule(self, machine: Machine, **spec) -> str:
+        """Create a ScheduledMachine for the machine and return its path."""
+        spec = {"slotRef": {"name": machine.name}, "gracefulShutdownTimeout": "1s", **spec}
+        body = {"apiVersion": _SCHEDULE_API, "kind": "ScheduledMachine", "metadata": {"name": machine.name}}
+        self._cluster.create(SCHEDULES, body | {"spec": spec})
+        return f"{SCHEDULES}/{machine.name}"
+
+    def change(self, machine: Machine, **spec) -> None:
+        """Patch the slot's spec and wait until the operator has reconciled the change."""
+        self._cluster.patch(f"{SLOTS}/{machine.name}", {"spec": spec})
+        generation = self.slot(machine)["metadata"]["generation"]
+        self._cluster.until(
+            f"generation {generation} of {machine.name} is reconciled",
+            lambda: self.slot(machine)["status"].get("observedGeneration") == generation,
+        )
 
     def claim(self, machine: Machine, suffix: str = "by-hand") -> None:
         self._cluster.create(CLAIMS, claim_body(f"{machine.name}-{suffix}", machine.name, group=GROUP))
@@ -130,7 +155,8 @@ class Pool:
     def remove(self) -> None:
         """Delete what was declared, which has the manager switch off what is on."""
         self.last_seen()
-        for path in (SLOTS, CLAIMS, GROUPS):
+        for path in (SCHEDULES, SLOTS, CLAIMS, RECLAIMS, GROUPS):
             self._cluster.delete(path)
             self._cluster.until(f"nothing is left of {path}", lambda path=path: not self._cluster.items(path))
-        self._cluster.delete(f"{_SECRETS}/{demo.CREDENTIALS}")
+        for name in self._secrets:
+            self._cluster.delete(f"{_SECRETS}/{name}")

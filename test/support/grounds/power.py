@@ -26,5 +26,9 @@ class PowerEndpoint:
     def ledger(self) -> list[Command]:
         return commands(ask("GET", f"{self._url}/ledger").data.decode())
 
+    def wake_on_lan(self, machine: str) -> dict:
+        """Return the `mac` and `port` to which a magic packet for the machine must be sent."""
+        return ask("GET", f"{self._url}/machines/{machine}/wake-on-lan").json()
+
     def speaks_redfish(self) -> bool:
         return find(f"{self._url}/redfish/v1/Systems") is not None

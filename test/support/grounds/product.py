@@ -1,15 +1,15 @@
 """The installed product, and what its administrator does to it."""
 
-import functools
 import os
+import re
 import subprocess
 import sys
 
 from installed.world import OWN
 
-from grounds import overlay
 from grounds.cluster import Cluster
 from grounds.ground import Ground
+from grounds.installers import AUTOSCALER, Helm, Kustomize, Release
 from homelab_api.crd import definitions
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
@@ -24,42 +24,58 @@ class Product:
     def __init__(self, ground: Ground, cluster: Cluster) -> None:
         self._ground = ground
         self._cluster = cluster
-        self._applied = ""
+        self._installer = (Helm if ground.install == "helm" else Kustomize)(ground, cluster)
+        self._history: list[Release] = []
         self._paths = [f"/api/v1/namespaces/{name}" for name in (OWN, POOLS_NAMESPACE)]
         self._paths += [f"{DEFINITIONS}/{body['metadata']['name']}" for body in definitions()]
         self.past_logs: dict[str, str] = {}
         """Of pods that were taken away, by names for files."""
 
-    @functools.cached_property
     def manifests(self) -> str:
-        """Of this release."""
-        return overlay.this_release(self._ground, int(self._cluster.get("/version")["minor"].rstrip("+")))
+        """Return the objects that are installed."""
+        return self._installer.manifests()
 
     def traces(self) -> list[str]:
         """The namespaces and kinds of an installation that are there."""
         return [path for path in self._paths if self._cluster.get(path)]
 
-    def install(self) -> None:
-        """This release, over whichever is there; returns when it leads."""
-        self._apply(self.manifests)
-
-    def install_previous(self) -> None:
-        """The same for the release before. CRDs that are there stay."""
-        self._apply(overlay.previous_release(self._ground, definitions=not self._applied))
-
-    def _apply(self, manifests: str) -> None:
-        if manifests != self._applied:
+    def install(self, *, image: str | None = None, host_access: bool = False, force: bool = False) -> None:
+        """Install or upgrade, and wait for a leader. Without `force`, an unchanged release is not applied again."""
+        release = Release(image or self._ground.image, host_access)
+        if force or self._history[-1:] != [release]:
             self.past_logs |= self._cluster.logs(OWN)
-            self._applied = manifests
-            self._cluster.kubectl("apply", "-f", "-", stdin=manifests)
+            self._history.append(release)
+            self._installer.apply(release)
+        self._start()
+
+    def roll_back(self) -> None:
+        """Return to the release before the last `install`, and wait for a leader."""
+        self.past_logs |= self._cluster.logs(OWN)
+        self._history.append(self._history[-2])
+        self._installer.roll_back(self._history[-1])
+        self._start()
+
+    def _start(self) -> None:
+        self.scale(AUTOSCALER, 0)  # It would remove the idle nodes that most scenarios need.
         self.start_manager()
 
     def uninstall(self) -> None:
-        if self._applied:
+        if self._history:
             self.past_logs |= self._cluster.logs(OWN)
-            self._cluster.kubectl("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=self.manifests)
-            self._cluster.until("namespaces and kinds are gone", lambda: not self.traces())
-            self._applied = ""
+            self._installer.uninstall()
+            self._cluster.until("namespaces and CRDs are deleted", lambda: not self.traces())
+            self._history.clear()
+
+    def running_version(self) -> str:
+        """Return the version that the leader logged when it started."""
+        pod = self._cluster.until("a manager leads", self.leader)["metadata"]["name"]
+        file = f"{pod}.log"
+        log = (self._ground.logs / file).read_text() if self._ground.logs else self._cluster.logs(OWN)[file]
+        return re.findall(r'"version": ?"([^"]+)"', log)[0]
+
+    def doctor(self) -> None:
+        """Require `doctor` to exit with code 0."""
+        self.command("doctor", f"--namespace={POOLS_NAMESPACE}")
 
     def scale(self, deployment: str, replicas: int) -> None:
         """At 0 it returns when the pods are gone."""

@@ -14,7 +14,7 @@ from lab.real import AttachedCluster, real_assets
 from grounds import entrypoint
 from grounds.cluster import KUBECTL
 from grounds.ground import POWER_URL
-from grounds.overlay import AUTOSCALER, CONTAINER, patch
+from grounds.installers import AUTOSCALER, CONTAINER, patch
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_simulation.machines.room import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
@@ -42,6 +42,7 @@ def simulated(folder: Path, kept: Path) -> Iterator[dict[str, str]]:
     room = MachineRoom(MachineSpec(name, behaviour=Behaviour(boot_seconds=15)) for name in ("rack-1", "rack-2"))
     options = SimulatorOptions(timings=Timings().scaled(_FACTOR), companions=(room,))
     if assets := real_assets():
+        kept.mkdir(parents=True, exist_ok=True)
         cluster = AttachedCluster(assets, options)
     else:
         cluster = HostedControlPlane(ControlPlaneOptions(server=ApiServerOptions(rbac=True), simulators=options))
@@ -55,10 +56,13 @@ def simulated(folder: Path, kept: Path) -> Iterator[dict[str, str]]:
             "KUBECONFIG": kubeconfig,
             POWER_URL: room.url,
             "E2E_IMAGE": "homelab-autoscaler:e2e",
-            "E2E_PREVIOUS_IMAGE": f"homelab-autoscaler:{entrypoint.PREVIOUS_TAG}",
+            "E2E_UPGRADE_IMAGE": f"homelab-autoscaler:{entrypoint.UPGRADE_TAG}",
+            "E2E_AUTOSCALER_IMAGE": "simulated-autoscaler:e2e",
+            "E2E_INSTALL": "kustomize",  # The sandbox needs patches that the chart has no values for.
             "E2E_COMPONENT": str(folder),
             "E2E_KILL_COMMAND": _kill_command(pid, kubeconfig),
             "E2E_PATIENCE": str(_PATIENCE),
+            **({"E2E_LOGS": str(kept)} if assets else {}),
         }
     finally:
         cluster.stop()

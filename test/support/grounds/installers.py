@@ -1,0 +1,157 @@
+"""Install, upgrade, roll back and uninstall the operator with Helm or with Kustomize."""
+
+import json
+import os
+import subprocess
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+from installed.charted import CHART
+from installed.world import OWN, ROOT, kubectl
+
+from grounds.cluster import Cluster
+from grounds.ground import Ground
+from homelab_autoscaler.install.roles import MANAGER
+
+AUTOSCALER = "homelab-cluster-autoscaler"
+CONTAINER = "/spec/template/spec/containers/0"
+_SEPARATOR = "\n---\n"
+# By default, the autoscaler waits ten minutes before it removes a node.
+_AUTOSCALER_FLAGS = (
+    "--scale-down-unneeded-time=30s",
+    "--scale-down-delay-after-add=30s",
+    "--unremovable-node-recheck-timeout=10s",
+)
+
+
+@dataclass(frozen=True)
+class Release:
+    image: str
+    host_access: bool = False
+    """Whether to enable the reclaim agent and Wake-on-LAN, whose pods run in the namespaces of a node."""
+
+
+def patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
+    """Return an entry of a kustomization's `patches` that sets values at JSON paths."""
+    steps = [{"op": "add", "path": path, "value": value} for path, value in values]
+    return {"target": {"kind": kind, "name": name}, "patch": yaml.safe_dump(steps)}
+
+
+def autoscaler_image(ground: Ground, cluster: Cluster) -> str:
+    """Return E2E_AUTOSCALER_IMAGE, or the chart's Cluster Autoscaler image for this Kubernetes version."""
+    minor = cluster.minor_version()
+    repository = yaml.safe_load((CHART / "values.yaml").read_text())["clusterAutoscaler"]["image"]["repository"]
+    tag = yaml.safe_load((CHART / "cluster-autoscaler-tags.yaml").read_text()).get(str(minor), f"v1.{minor}.0")
+    return ground.autoscaler_image or f"{repository}:{tag}"
+
+
+class Helm:
+    def __init__(self, ground: Ground, cluster: Cluster) -> None:
+        self._ground = ground
+        self._cluster = cluster
+
+    def apply(self, release: Release) -> None:
+        values = {
+            "image": _image_values(release.image),
+            "crds": {"keep": False},
+            "agent": {"enabled": release.host_access},
+            "wakeOnLan": {"enabled": release.host_access},
+            "clusterAutoscaler": {
+                "enabled": True,
+                "kubernetesMinor": self._cluster.minor_version(),
+                "image": _image_values(autoscaler_image(self._ground, self._cluster)),
+                "extraArgs": _AUTOSCALER_FLAGS,
+            },
+        }
+        files = [f"--values={path}" for path in ("-", self._ground.values) if path]
+        self._helm("upgrade", "--install", "--create-namespace", MANAGER, str(CHART), *files, stdin=json.dumps(values))
+        levels = (f"pod-security.kubernetes.io/{mode}=restricted" for mode in ("enforce", "warn"))
+        self._cluster.kubectl("label", "--overwrite", "namespace", OWN, *levels)
+
+    def roll_back(self, _release: Release) -> None:
+        self._helm("rollback", MANAGER)
+
+    def manifests(self) -> str:
+        return self._helm("get", "manifest", MANAGER)
+
+    def uninstall(self) -> None:
+        """Also delete the release's namespace and the objects that the chart keeps on purpose."""
+        objects = yaml.safe_load_all(self.manifests())
+        kept = [body for body in objects if body and "helm.sh/resource-policy" in _annotations(body)]
+        self._helm("uninstall", MANAGER)
+        self._cluster.kubectl("delete", "--wait=false", "-f", "-", stdin=yaml.safe_dump_all(kept))
+        self._cluster.delete(f"/api/v1/namespaces/{OWN}")
+
+    def _helm(self, *arguments: str, stdin: str | None = None) -> str:
+        command = ["helm", f"--kubeconfig={self._ground.kubeconfig}", f"--namespace={OWN}", *arguments]
+        done = subprocess.run(
+            command, input=stdin, capture_output=True, text=True, timeout=self._ground.patience, check=False
+        )
+        assert done.returncode == 0, f"helm {' '.join(arguments)}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+
+class Kustomize:
+    def __init__(self, ground: Ground, cluster: Cluster) -> None:
+        self._ground = ground
+        self._cluster = cluster
+        self._documents: dict[str, None] = {}
+
+    def apply(self, release: Release) -> None:
+        self._apply(self._render(release))
+
+    def roll_back(self, release: Release) -> None:
+        """Leave the CRDs as they are, as docs/upgrade.md requires."""
+        self._apply([text for text in self._render(release) if "\nkind: CustomResourceDefinition\n" not in text])
+
+    def manifests(self) -> str:
+        """Return the objects of all releases so far, because `kubectl apply` deletes none."""
+        return _SEPARATOR.join(self._documents)
+
+    def uninstall(self) -> None:
+        self._cluster.kubectl("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=self.manifests())
+
+    def _apply(self, documents: list[str]) -> None:
+        self._documents |= dict.fromkeys(documents)
+        self._cluster.kubectl("apply", "-f", "-", stdin=_SEPARATOR.join(documents))
+
+    def _render(self, release: Release) -> list[str]:
+        config = ROOT / "config"
+        resources, components = [config / "default"], [config / "components/cluster-autoscaler"]
+        if release.host_access:
+            resources.append(config / "agent")
+            components.append(config / "components/wake-on-lan")
+        if self._ground.component:
+            components.append(self._ground.component)
+        image = (f"{CONTAINER}/image", release.image)
+        autoscaler = patch(
+            "Deployment",
+            AUTOSCALER,
+            ("/spec/replicas", 0),
+            (f"{CONTAINER}/image", autoscaler_image(self._ground, self._cluster)),
+            *((f"{CONTAINER}/args/-", flag) for flag in _AUTOSCALER_FLAGS),
+        )
+        with tempfile.TemporaryDirectory() as name:
+            folder = Path(name).resolve()
+            overlay = {  # Kustomize does not accept absolute paths.
+                "resources": [os.path.relpath(path.resolve(), folder) for path in resources],
+                "components": [os.path.relpath(path.resolve(), folder) for path in components],
+                "patches": [
+                    patch("Deployment", MANAGER, image),
+                    patch("DaemonSet", "reclaim-agent", image),
+                    autoscaler,
+                ],
+            }
+            (folder / "kustomization.yaml").write_text(yaml.safe_dump(overlay))
+            return kubectl("kustomize", name).stdout.split(_SEPARATOR)
+
+
+def _image_values(image: str) -> dict[str, str]:
+    repository, _, tag = image.rpartition(":")
+    return {"repository": repository, "tag": tag}
+
+
+def _annotations(body: dict) -> dict[str, str]:
+    return body["metadata"].get("annotations") or {}
