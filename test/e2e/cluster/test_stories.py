@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(0)]
 IN_POOLS = f"--namespace={POOLS_NAMESPACE}"
 
 
-def test_an_install_leads_away_from_the_machines_and_switches_nothing(undeclared, product, cluster, machines):
+def test_an_install_leads_away_from_the_machines_and_switches_nothing(request, undeclared, product, cluster, machines):
     product.uninstall()
     switch_by_hand(*machines, on=True)
 
@@ -33,6 +33,9 @@ def test_an_install_leads_away_from_the_machines_and_switches_nothing(undeclared
         assert pod["spec"]["nodeName"] != machine.node_name
         assert machine.is_on()
         assert undeclared.commands(machine) == []
+        # `doctor` reports a node that has the label of a pool but no slot.
+        request.addfinalizer(machine.keep_manager_away)
+        cluster.kubectl("label", "node", machine.node_name, f"{names.LABEL_GROUP}-")
     product.doctor()
 
 
@@ -155,8 +158,9 @@ def test_a_drain_waits_until_the_budget_can_spare_the_pod(pool, product, cluster
 
 
 def test_a_manager_killed_in_a_boot_and_in_a_shutdown_repeats_no_command(pool, product, cluster, machines):
-    machine = machines[0]
+    machine, other = machines
     pool.declare(machine)
+    pool.declare(other)
 
     pool.claim(machine)
     cluster.until("the machine is told to start", lambda: pool.commands(machine))
@@ -172,8 +176,9 @@ def test_a_manager_killed_in_a_boot_and_in_a_shutdown_repeats_no_command(pool, p
 
 
 def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, product, cluster, power, machines):
-    machine = machines[1]
+    other, machine = machines
     pool.declare(machine)
+    pool.declare(other)
     pool.claim(machine)
     before = uid(pool.until_ready(machine)), uid(machine.node())
 
@@ -188,8 +193,9 @@ def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, produ
 
 
 def test_what_passes_while_admission_is_down_is_put_right_afterwards(request, pool, product, cluster, machines):
-    machine = machines[0]
+    machine, other = machines
     pool.declare(machine)
+    pool.declare(other)
     request.addfinalizer(product.start_manager)
     product.scale(MANAGER, 0)
 
@@ -238,8 +244,9 @@ def window(opens_in_hours):
 
 
 def test_schedule_powers_a_machine_on_in_its_window_and_off_when_time_is_up(pool, product, cluster, machines):
-    machine = machines[0]
+    machine, other = machines
     pool.declare(machine)
+    pool.declare(other)
     schedule = pool.create_schedule(machine, schedule=window(opens_in_hours=6))
     cluster.until(
         "the schedule is inactive", lambda: cluster.get(schedule).get("status", {}).get("phase") == "Inactive"
@@ -267,6 +274,7 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, product, po
     ssh = {"host": machine.node_name, "port": 2222, "secretName": "ssh"}
     ssh["hostKey"] = host_key.export_public_key().decode().strip()
     pool.declare(machine, power={"startup": {"wakeOnLan": power.wake_on_lan(machine.name)}, "shutdown": {"ssh": ssh}})
+    pool.declare(other)
 
     pool.claim(machine)
     pool.until_ready(machine)
@@ -317,8 +325,9 @@ def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(pool
 
 
 def test_an_uninstall_leaves_no_machine_on_and_nothing_behind(pool, product, cluster, machines):
-    machine = machines[0]
+    machine, other = machines
     pool.declare(machine)
+    pool.declare(other)
     pool.claim(machine)
     pool.until_ready(machine)
     assert machine.name in product.command("uninstall-check", code=1)
