@@ -8,7 +8,7 @@ here=$(dirname "$(realpath "$0")")
 python=$1 node_image=$2 autoscaler_image=$3
 conda=$OFFLINE_CACHE/conda/bin
 work=$(mktemp -d "$OFFLINE_CACHE/build.XXXXXX")
-trap 'buildah rm --all >/dev/null; rm -rf --one-file-system "$work"' EXIT
+trap 'wait; buildah rm --all >/dev/null; rm -rf --one-file-system "$work"' EXIT
 export BUILDAH_ISOLATION=chroot
 
 debian() {
@@ -87,6 +87,8 @@ build_node() {
 build_autoscaler() {
   local container
   container=$(buildah from localhost/homelab-autoscaler:e2e)
+  # The operator's image lacks grpcio, so copy the locked version from the virtual environment.
+  buildah copy --quiet "$container" "$("$python" -c 'import grpc; print(*grpc.__path__)')" /simulation/grpc
   buildah copy --quiet "$container" sandbox/kube_sandbox /simulation/kube_sandbox
   buildah copy --quiet "$container" simulation/homelab_simulation /simulation/homelab_simulation
   buildah copy --quiet "$container" "$here/cluster_autoscaler.py" /cluster-autoscaler
@@ -94,15 +96,16 @@ build_autoscaler() {
   buildah commit --quiet --rm "$container" "$autoscaler_image" >/dev/null
 }
 
-if ! buildah inspect --type=image "$node_image" >/dev/null 2>&1; then
-  echo "Building the node image $node_image"
-  build_node
-fi
+build_operator() {
+  if ! buildah inspect --type=image "$BASE" >/dev/null 2>&1; then
+    hack/image/debian_base.sh "$BASE"
+  fi
+  "$python" hack/kind/run.py --engine=podman --build=only
+}
+
 BASE=localhost/homelab-e2e-base:$(sha256sum hack/image/debian_base.sh | cut -c-12)
 export BASE
-if ! buildah inspect --type=image "$BASE" >/dev/null 2>&1; then
-  echo "Building the operator's base image $BASE"
-  hack/image/debian_base.sh "$BASE"
-fi
-"$python" hack/kind/run.py --engine=podman --build=only
+buildah inspect --type=image "$node_image" >/dev/null 2>&1 || build_node &
+build_operator
 build_autoscaler
+wait $!

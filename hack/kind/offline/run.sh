@@ -67,6 +67,10 @@ enter_cgroups() {
 
 [ "$(id -u)" = 0 ] || fail "OFFLINE=1 creates namespaces and needs root: install sudo, or run it as root"
 command -v micromamba >/dev/null || fail "OFFLINE=1 installs Kubernetes with micromamba: put micromamba on the PATH"
+python=$1
+shift
+"$python" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 11))' ||
+  fail "OFFLINE=1 copies a library into an image with Python 3.11: recreate .venv with PYTHON=python3.11"
 mkdir -p "$OFFLINE_CACHE"
 exec 9>"$OFFLINE_CACHE/lock"
 flock --nonblock 9 || fail "another run is using $OFFLINE_CACHE: wait for it, or set OFFLINE_CACHE to another directory"
@@ -77,8 +81,6 @@ graphroot = "$OFFLINE_CACHE/storage"
 runroot = "/run/homelab-autoscaler-e2e"
 END
 
-python=$1
-shift
 install_tools
 # The builds need the host's network to download packages. The cluster does not.
 node_image=localhost/homelab-e2e-node:$(cat "$OFFLINE_CACHE/conda/pins" "$here"/{build.sh,node/*} | sha256sum | cut -c-12)
