@@ -124,7 +124,8 @@ class Endpoint:
 
     async def _show_wake_on_lan(self, request: web.Request) -> web.Response:
         mac = self._machine(request).mac.hex(":")
-        return web.json_response({"mac": mac, "port": self._wake_on_lan.getsockname()[1]})
+        # The interface of a kind node is a veth, which the driver uses only if it is named.
+        return web.json_response({"mac": mac, "port": self._wake_on_lan.getsockname()[1], "interface": "eth0"})
 
     def _machine(self, request: web.Request) -> Container:
         name = request.match_info["name"]

@@ -322,6 +322,8 @@ def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(pool
     cluster.until("the workload runs again", workload.running)
     assert pool.commands(machine) == ["on"]
     product.doctor()
+    # A returned machine stays on for ten minutes, which the cleanup would have to wait for.
+    cluster.patch(f"{SLOTS}/{machine.name}", {"metadata": {"annotations": {names.ANNOTATION_RETURN_UNTIL: None}}})
 
 
 def test_an_uninstall_leaves_no_machine_on_and_nothing_behind(pool, product, cluster, machines):

@@ -51,6 +51,7 @@ class Helm:
     def __init__(self, ground: Ground, cluster: Cluster) -> None:
         self._ground = ground
         self._cluster = cluster
+        self._documents: dict[str, None] = {}
 
     def apply(self, release: Release) -> None:
         values = {
@@ -67,6 +68,7 @@ class Helm:
         }
         files = [f"--values={path}" for path in ("-", self._ground.values) if path]
         self._helm("upgrade", "--install", "--create-namespace", MANAGER, str(CHART), *files, stdin=json.dumps(values))
+        self._documents |= dict.fromkeys(self._helm("get", "manifest", MANAGER).split(_SEPARATOR))
         levels = (f"pod-security.kubernetes.io/{mode}=restricted" for mode in ("enforce", "warn"))
         self._cluster.kubectl("label", "--overwrite", "namespace", OWN, *levels)
 
@@ -74,14 +76,14 @@ class Helm:
         self._helm("rollback", MANAGER)
 
     def manifests(self) -> str:
-        return self._helm("get", "manifest", MANAGER)
+        """Return the objects of all releases so far, because an upgrade keeps some."""
+        return _SEPARATOR.join(self._documents)
 
     def uninstall(self) -> None:
         """Also delete the release's namespace and the objects that the chart keeps on purpose."""
-        objects = yaml.safe_load_all(self.manifests())
-        kept = [body for body in objects if body and "helm.sh/resource-policy" in _annotations(body)]
         self._helm("uninstall", MANAGER)
-        self._cluster.kubectl("delete", "--wait=false", "-f", "-", stdin=yaml.safe_dump_all(kept))
+        kept = _SEPARATOR.join(text for text in self._documents if "helm.sh/resource-policy: keep" in text)
+        self._cluster.kubectl("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=kept)
         self._cluster.delete(f"/api/v1/namespaces/{OWN}")
 
     def _helm(self, *arguments: str, stdin: str | None = None) -> str:
@@ -151,7 +153,3 @@ class Kustomize:
 def _image_values(image: str) -> dict[str, str]:
     repository, _, tag = image.rpartition(":")
     return {"repository": repository, "tag": tag}
-
-
-def _annotations(body: dict) -> dict[str, str]:
-    return body["metadata"].get("annotations") or {}

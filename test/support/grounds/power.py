@@ -27,7 +27,7 @@ class PowerEndpoint:
         return commands(ask("GET", f"{self._url}/ledger").data.decode())
 
     def wake_on_lan(self, machine: str) -> dict:
-        """Return the `mac` and `port` to which a magic packet for the machine must be sent."""
+        """Return the `wakeOnLan` settings of the machine's slot."""
         return ask("GET", f"{self._url}/machines/{machine}/wake-on-lan").json()
 
     def speaks_redfish(self) -> bool:
