@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_autoscaler.doctor.finding import Check, Finding, fine, found
+from homelab_api.polarity import Severity
+from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
+from homelab_autoscaler.doctor.finding import Check, Finding, Verdict, fine, found
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
@@ -14,14 +16,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.doctor.facts import Facts
-
-_GOOD: Final = frozenset(
-    {
-        *("Ready", "Observed", "Valid", "SpecValid", "Usable", "MachineReady", "MachineCommitted"),
-        *("Power", "Scheduled", "AutoscalerConnected"),
-    }
-)
-"""Conditions of ours that are well when they are True; of the others True is the trouble."""
 
 
 def node_names(facts: Facts) -> Iterator[Finding]:
@@ -115,15 +109,23 @@ def boot_time(facts: Facts) -> Iterator[Finding]:
 
 
 def conditions(facts: Facts) -> Iterator[Finding]:
-    """What the manager itself complains about."""
-    quiet = True
-    for kind, objects in (("group", facts.groups), ("node.infra", facts.slots), ("nodeclaim", facts.claims)):
+    """Report the conditions that are problems. Notices are listed too, but they do not fail the check."""
+    # A claim that has ended is history. Its slot reports whatever is still wrong.
+    claims = [claim for claim in facts.claims if claim.live or claim.committed]
+    healthy = True
+    for kind, types, objects in (
+        ("group", GroupCondition, facts.groups),
+        ("node.infra", SlotCondition, facts.slots),
+        ("nodeclaim", ClaimCondition, claims),
+    ):
         for obj in objects:
             for entry in obj.status.conditions:
-                if entry.type not in _GOOD and entry.status == "True":
-                    quiet = False
-                    yield found(
-                        Check.CONDITIONS, f"{entry.type}: {entry.message or entry.reason}", f"{kind}/{obj.name}"
-                    )
-    if quiet:
-        yield fine(Check.CONDITIONS, "the manager complains about nothing")
+                severity = types.severity(entry)
+                text, about = f"{entry.type}: {entry.message or entry.reason}", f"{kind}/{obj.name}"
+                if severity is Severity.PROBLEM:
+                    healthy = False
+                    yield found(Check.CONDITIONS, text, about)
+                elif severity is Severity.NOTICE:
+                    yield Finding(Check.CONDITIONS, Verdict.OK, text, about)
+    if healthy:
+        yield fine(Check.CONDITIONS, "no condition reports a problem")

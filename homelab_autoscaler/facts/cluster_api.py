@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import readable
 from homelab_api.fivespot.v1alpha1 import MachineCondition
 from homelab_api.meta import format_time
+from homelab_api.polarity import Severity
 from homelab_autoscaler.facts.report import Line
 from homelab_autoscaler.reclaim.comeback import with_owner
 
@@ -38,7 +39,7 @@ def _lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
     for entry in status.conditions:
         if entry.type == MachineCondition.SCHEDULED:
             yield "hours", entry.message
-        elif entry.type != MachineCondition.READY and entry.status != "True":
+        elif MachineCondition.severity(entry) is not Severity.NORMAL:
             yield "condition", f"{entry.type}: {entry.message or entry.reason}"
     yield "you can", _exit(machine)
 

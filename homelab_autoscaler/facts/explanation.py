@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import readable
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import ClaimPhase, Node, NodeReclaim, ReclaimCondition
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted, exhausted_until
 from homelab_autoscaler.claim.deadlines import in_boot_window
 from homelab_autoscaler.claim.job_identity import job_type
@@ -149,16 +149,17 @@ def job_state(job: Job, slot: Node, reclaim: NodeReclaim | None) -> str:
 
 
 def _conditions(scope: SlotScope) -> list[Condition]:
-    entries = [*scope.slot.status.conditions, *(scope.owner.status.conditions if scope.owner else ())]
-    quiet = {"Observed", "Usable", "Autoscaler", "Ready", "MachineCommitted", "MachineObservedOff"}
-    # What slot and claim both say is told once.
-    once = {(one.type, one.message): one for one in entries if one.status == "True" and one.type not in quiet}
+    entries = [
+        *SlotCondition.abnormal(scope.slot.status.conditions),
+        *ClaimCondition.abnormal(scope.owner.status.conditions if scope.owner else ()),
+    ]
+    # A condition that is on both the slot and the claim is shown once.
+    once = {(one.type, one.message): one for one in entries}
     return [*once.values(), *_not_left(scope.reclaim)]
 
 
 def _not_left(reclaim: NodeReclaim | None) -> list[Condition]:
-    said = reclaim.status.conditions if reclaim else []
-    return [one for one in said if (one.type, one.status) == (ReclaimCondition.LEFT_CLUSTER, "False")]
+    return ReclaimCondition.abnormal(reclaim.status.conditions if reclaim else ())
 
 
 def _waits(scope: SlotScope, settings: Settings) -> list[Line]:

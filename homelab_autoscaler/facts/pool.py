@@ -6,8 +6,8 @@ import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource, SlotPhase
+from homelab_api.fivespot.v1alpha1 import MachineCondition, ScheduledMachine
+from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource, SlotPhase
 from homelab_autoscaler.facts.energy import Energy, together
 from homelab_autoscaler.facts.machine import Machine, machines
 from homelab_autoscaler.facts.refusals import refusals
@@ -43,9 +43,9 @@ class PoolReporter:
         kept, unread = list(self._kept.values()), snapshot.unread
         schedules = sorted(snapshot.schedules, key=lambda entry: (entry.namespace, entry.name))
         refused = (
-            *(found for group in snapshot.groups for found in refusals(group, group.status.conditions)),
+            *(found for group in snapshot.groups for found in refusals(group, GroupCondition, group.status.conditions)),
             *(found for entry in kept for found in entry.report.refusals),
-            *(found for entry in schedules for found in refusals(entry, entry.status.conditions)),
+            *(found for entry in schedules for found in refusals(entry, MachineCondition, entry.status.conditions)),
         )
         timed = tuple(schedule_report(entry, self._readings, snapshot.at) for entry in schedules)
         held = tuple(sorted(_reclaims(snapshot), key=lambda entry: (entry.namespace, entry.name)))

@@ -36,7 +36,7 @@ def machine_report(machine: Machine, energy: Energy, readings: Readings, setting
     """A slot, whose energy is given."""
     slot, claim, hours = machine.slot, machine.claim, SlotHours(readings)
     view, schedule = slot_view(machine, hours), followed(machine.schedules)
-    refused = refusals(slot, [*(claim.status.conditions if claim else ()), *slot.status.conditions])
+    refused = refusals(slot, SlotCondition, [*(claim.status.conditions if claim else ()), *slot.status.conditions])
     said = {entry.condition for entry in refused}
     return MachineReport(
         namespace=slot.namespace,

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, SlotPhase
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, SlotCondition, SlotPhase
 from homelab_autoscaler.claim.job_identity import job_type
 from homelab_autoscaler.claim.slot_lock import read_lock
 from homelab_autoscaler.facts.machine import Machine, machines
@@ -20,18 +20,19 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.facts.snapshot import Snapshot
 
-_SERIOUS = (
-    "UnknownGroup",
-    "InvalidSlot",
-    "NeedsHuman",
-    "PowerUnknown",
-    "PowerFlapping",
-    "Exhausted",
-    "Protected",
-    "WrongMachine",
-    "Locked",
-    "Waiting",
+_BLOCKING = (
+    SlotCondition.UNKNOWN_GROUP,
+    SlotCondition.INVALID_SLOT,
+    SlotCondition.NEEDS_HUMAN,
+    SlotCondition.POWER_UNKNOWN,
+    SlotCondition.POWER_FLAPPING,
+    SlotCondition.EXHAUSTED,
+    SlotCondition.PROTECTED,
+    SlotCondition.WRONG_MACHINE,
+    SlotCondition.LOCKED,
+    SlotCondition.WAITING,
 )
+"""Conditions that explain why a slot makes no progress, most important first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,9 +106,9 @@ def _why(machine: Machine, hours: SlotHours) -> str:  # noqa: PLR0911 - one per 
 
 
 def _trouble(slot: Node, claim: NodeClaim | None) -> str:
-    conditions = [*slot.status.conditions, *(claim.status.conditions if claim else ())]
-    for kind in _SERIOUS:
-        found = next((entry for entry in conditions if entry.type == kind and entry.status == "True"), None)
+    conditions = SlotCondition.abnormal([*slot.status.conditions, *(claim.status.conditions if claim else ())])
+    for kind in _BLOCKING:
+        found = next((entry for entry in conditions if entry.type == kind), None)
         if found is not None:
             return f"{kind}: {found.message or found.reason}"
     return ""

@@ -99,6 +99,12 @@ class Stand:
     def cli(self, *arguments, check=True):
         return self.run(sys.executable, "-m", "homelab_autoscaler.cli", *arguments, check=check)
 
+    def assert_healthy(self):
+        """Run `doctor`. Its only finding may be the validating webhook, which these tests do not install."""
+        done = self.cli("doctor", "--json", "--own-namespace=default", check=False)
+        problems = [entry for entry in json.loads(done.stdout) if entry["verdict"] == "found"]
+        assert [entry["check"] for entry in problems] == ["Admission"], problems
+
     def get(self, kind, name=None, namespace="default"):
         """An object or the list of a kind's objects, None when the object is not there."""
         names = [name] if name else []

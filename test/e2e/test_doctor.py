@@ -42,6 +42,7 @@ def test_a_machine_comes_and_goes_on_trial_once_somebody_stands_beside_it(stand,
     assert steps[2:] == ["it takes work", "the shutdown Job ended", "it is off, and that is proven"]
     assert stand.commands("rack-3") == [*before, "on", "off"]
     wait_until(lambda: stand.phase("rack-3") == "off")
+    stand.assert_healthy()
 
 
 def test_the_commands_of_the_pages_on_power_work_and_leave_the_password_nowhere(stand):

@@ -56,6 +56,7 @@ def test_our_own_commands_say_what_is_and_why(stand, claimed):
     assert "row 6 A machine that takes the pool's work." in text
     assert f"{claimed}: ready (MachineReady), asked by Manual, attempt 1" in text
     assert "homelab-autoscaler unclaim rack-1" in text
+    stand.assert_healthy()
 
 
 def test_a_slot_that_is_taken_is_refused_with_the_claim_that_has_it(stand, claimed):
@@ -117,6 +118,7 @@ def test_deleting_a_claim_switches_its_machine_off_before_kubectl_returns(stand)
     assert stand.commands("rack-3")[-1] == "off"
     assert stand.get("nodes", "rack-3") is None
     stand.until_phase("rack-3", "off")
+    stand.assert_healthy()
 
 
 def test_the_samples_can_be_applied_and_taken_away(stand, samples, wait_until):
@@ -146,6 +148,7 @@ def test_a_restart_in_the_middle_of_a_boot_loses_nothing(stand, wait_until):
     stand.until_phase("rack-1", "off")
     assert stand.commands("rack-1")[before:] == ["on", "off"]
     wait_until(lambda: not stand.get("nodeclaims"))
+    stand.assert_healthy()
 
 
 def test_nothing_is_written_in_five_idle_minutes(stand, wait_until):

@@ -37,6 +37,7 @@ def test_a_machine_is_its_owners_until_they_return_it(sandbox_alone):
     assert "rendering" in explained
     assert "homelab-autoscaler return rack-1" in explained
     assert stand.get("scheduledmachine", "office")["spec"]["schedule"]["enabled"] is False
+    stand.assert_healthy()
 
     returned = stand.cli("return", "rack-1")
     assert 'the machine rejoins; schedule "office" is followed again' in returned.stdout
@@ -44,6 +45,7 @@ def test_a_machine_is_its_owners_until_they_return_it(sandbox_alone):
     assert stand.commands("rack-1") == ["on"]
     nothing = stand.cli("return", "rack-1", check=False)
     assert 'the machine of slot "rack-1" is not with its owner' in nothing.stderr
+    stand.assert_healthy()
 
 
 def test_a_machine_of_cluster_api_is_asked_for_on_its_node(sandbox_alone):

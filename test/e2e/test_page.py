@@ -39,3 +39,4 @@ def test_a_leader_and_a_standby_on_one_host_both_show_a_boot(stand, wait_until):
     assert "10 min ago" in page
     assert "recorded by this manager since" in page
     assert "does not lead" not in page
+    stand.assert_healthy()

@@ -24,3 +24,4 @@ def test_a_device_is_asked_by_name_of_its_slot_and_nothing_is_switched(sandbox_a
     unknown = stand.cli("power", "status", "rack-9", check=False)
     assert unknown.returncode == 1
     assert "rack-9" in unknown.stderr
+    stand.assert_healthy()

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from homelab_api.polarity import ConditionType, Polarity
+
 
 class ClaimPhase(StrEnum):
     """Phase of a NodeClaim. An empty phase reads as pending."""
@@ -150,73 +152,73 @@ STREAK_REASONS = frozenset(
 """Ends that extend a streak of failed boots; every other end leaves the streak as it was."""
 
 
-class ClaimCondition(StrEnum):
+class ClaimCondition(ConditionType):
     """Condition types of a NodeClaim."""
 
-    READY = "Ready"
-    MACHINE_COMMITTED = "MachineCommitted"
-    MACHINE_OBSERVED_OFF = "MachineObservedOff"
-    NO_DEADLINE = "NoDeadline"
-    KUBELET_ALIVE = "KubeletAlive"
-    POWER_UNKNOWN = "PowerUnknown"
-    NEEDS_HUMAN = "NeedsHuman"
-    PROTECTED = "Protected"
-    LOCKED = "Locked"
-    WAITING = "Waiting"
-    REFUSED = "Refused"
-    JOB_FAILED = "JobFailed"
+    READY = "Ready", Polarity.NEUTRAL
+    MACHINE_COMMITTED = "MachineCommitted", Polarity.NEUTRAL
+    MACHINE_OBSERVED_OFF = "MachineObservedOff", Polarity.NEUTRAL, "MachineSilent"
+    NO_DEADLINE = "NoDeadline", Polarity.NOTICE_IF_TRUE
+    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
+    POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
+    NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
+    PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
+    LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """How the last Job failed, in the words of its power driver or of Kubernetes."""
-    JOB_LOST = "JobLost"
+    JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
 
 
-class SlotCondition(StrEnum):
+class SlotCondition(ConditionType):
     """Condition types of a Node (slot). All are reports."""
 
-    OBSERVED = "Observed"
-    USABLE = "Usable"
-    AUTOSCALER = "Autoscaler"
-    UNKNOWN_GROUP = "UnknownGroup"
-    INVALID_SLOT = "InvalidSlot"
-    EXHAUSTED = "Exhausted"
-    POWER_OWED = "PowerOwed"
-    JOB_FAILED = "JobFailed"
+    OBSERVED = "Observed", Polarity.NEUTRAL
+    USABLE = "Usable", Polarity.NEUTRAL
+    AUTOSCALER = "Autoscaler", Polarity.NEUTRAL
+    UNKNOWN_GROUP = "UnknownGroup", Polarity.PROBLEM_IF_TRUE
+    INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
+    EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE
+    POWER_OWED = "PowerOwed", Polarity.PROBLEM_IF_TRUE
+    JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """How the last Job failed, in the words of its power driver or of Kubernetes."""
-    JOB_LOST = "JobLost"
-    POWER_UNKNOWN = "PowerUnknown"
-    POWER_FLAPPING = "PowerFlapping"
-    POWER = "Power"
-    POWER_MISMATCH = "PowerMismatch"
-    NEEDS_HUMAN = "NeedsHuman"
-    PROTECTED = "Protected"
-    KUBELET_ALIVE = "KubeletAlive"
-    DRAIN_BLOCKED = "DrainBlocked"
-    LOCKED = "Locked"
-    WAITING = "Waiting"
-    ANNOTATION_UNREADABLE = "AnnotationUnreadable"
-    REFUSED = "Refused"
-    WRONG_MACHINE = "WrongMachine"
-    SHARED_MACHINE_ID = "SharedMachineId"
-    SHARED_PROVIDER_ID = "SharedProviderId"
-    CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer"
-    TOKEN_NOT_MOUNTED = "TokenNotMounted"  # noqa: S105 - a word of a condition
+    JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
+    POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
+    POWER_FLAPPING = "PowerFlapping", Polarity.PROBLEM_IF_TRUE
+    POWER = "Power", Polarity.NEUTRAL
+    POWER_MISMATCH = "PowerMismatch", Polarity.PROBLEM_IF_TRUE
+    NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
+    PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
+    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
+    DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonRefused"
+    LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    ANNOTATION_UNREADABLE = "AnnotationUnreadable", Polarity.PROBLEM_IF_TRUE
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    WRONG_MACHINE = "WrongMachine", Polarity.PROBLEM_IF_TRUE
+    SHARED_MACHINE_ID = "SharedMachineId", Polarity.NOTICE_IF_TRUE, "AgentMayErr"
+    SHARED_PROVIDER_ID = "SharedProviderId", Polarity.PROBLEM_IF_TRUE
+    CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
+    TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
 
 
-class GroupCondition(StrEnum):
+class GroupCondition(ConditionType):
     """Condition types of a Group."""
 
-    READY = "Ready"
-    POOL_SUSPECT = "PoolSuspect"
-    REFUSED = "Refused"
-    NO_CAPACITY = "NoCapacity"
-    STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown"
-    AUTOSCALER_CONNECTED = "AutoscalerConnected"
-    FROZEN = "Frozen"
+    READY = "Ready", Polarity.NEUTRAL
+    POOL_SUSPECT = "PoolSuspect", Polarity.PROBLEM_IF_TRUE
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE
+    STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE
+    AUTOSCALER_CONNECTED = "AutoscalerConnected", Polarity.NEUTRAL
+    FROZEN = "Frozen", Polarity.NOTICE_IF_TRUE, "FreezeUnreadable", "NewerSchema"
 
 
-class ReclaimCondition(StrEnum):
+class ReclaimCondition(ConditionType):
     """Condition types of a NodeReclaim."""
 
-    JOBS_STOPPED = "JobsStopped"
-    CORDONED = "Cordoned"
-    PODS_GONE = "PodsGone"
-    LEFT_CLUSTER = "LeftCluster"
+    JOBS_STOPPED = "JobsStopped", Polarity.NEUTRAL
+    CORDONED = "Cordoned", Polarity.NEUTRAL
+    PODS_GONE = "PodsGone", Polarity.NEUTRAL
+    LEFT_CLUSTER = "LeftCluster", Polarity.NOTICE_UNLESS_TRUE, "JobCannotStart", "GivenUp"

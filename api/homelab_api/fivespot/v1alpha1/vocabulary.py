@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from homelab_api.polarity import ConditionType, Polarity
+
 
 class MachinePhase(StrEnum):
     """Phase of a ScheduledMachine: a report, which nothing reads to decide."""
@@ -38,18 +40,18 @@ class Mode(StrEnum):
     """The window only lets others claim it: the autoscaler, and people."""
 
 
-class MachineCondition(StrEnum):
+class MachineCondition(ConditionType):
     """Condition types of a ScheduledMachine."""
 
-    READY = "Ready"
+    READY = "Ready", Polarity.NEUTRAL
     """Its machine serves."""
-    SCHEDULED = "Scheduled"
+    SCHEDULED = "Scheduled", Polarity.NEUTRAL
     """Its schedule lets the machine serve now."""
-    SPEC_VALID = "SpecValid"
+    SPEC_VALID = "SpecValid", Polarity.PROBLEM_UNLESS_TRUE
     """Everything in its spec can be read."""
-    MACHINE_READY = "MachineReady"
+    MACHINE_READY = "MachineReady", Polarity.NOTICE_UNLESS_TRUE
     """Its machine, or what keeps it from having one."""
-    NODE_TAINTED = "NodeTainted"
+    NODE_TAINTED = "NodeTainted", Polarity.NOTICE_UNLESS_TRUE
     """Its taints are on the machine's node."""
 
 

@@ -1,0 +1,90 @@
+"""`doctor` reports no problem at any point in the life of a healthy machine. Runs on virtual time."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.drivers import by_redfish
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+from homelab_autoscaler.claim.standstill import Freeze
+from homelab_autoscaler.cli.doctor import examined
+from homelab_autoscaler.doctor.facts import Where, gather
+from homelab_autoscaler.doctor.finding import Check, Verdict
+
+pytestmark = pytest.mark.faults
+
+# The virtual cluster has no webhook, and its time differs from this computer's.
+NOT_APPLICABLE = {Check.ADMISSION, Check.CLOCKS}
+
+
+@pytest.fixture(autouse=True)
+def pool_with_capacity(cluster):
+    cluster.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}})
+
+
+def problems(cluster):
+    findings = examined(gather(cluster.client, cluster.clock, Where(NAMESPACE)))
+    return [
+        f"{finding.about}: {finding.text}"
+        for finding in findings
+        if finding.verdict is Verdict.FOUND and finding.check not in NOT_APPLICABLE
+    ]
+
+
+def stays_healthy_until(cluster, phase):
+    def reached():
+        cluster.run(1)
+        assert problems(cluster) == []
+        return cluster.slot().status.phase == phase
+
+    cluster.until(phase, reached, within=600, step=2)
+
+
+@pytest.mark.parametrize("kind", ["script", "driver", "suspend"])
+def test_doctor_passes_throughout_a_power_cycle(cluster, kind):
+    cluster.group(deleteNodeObjects=kind != "suspend")
+    cluster.machine(boot_seconds=10, suspends=kind == "suspend", slot=by_redfish("m") if kind == "driver" else {})
+    stays_healthy_until(cluster, "off")
+    claim = cluster.claim(call=Call.MANUAL)
+    stays_healthy_until(cluster, "booting")
+    stays_healthy_until(cluster, "ready")
+    cluster.pod("web")
+    cluster.unclaim(claim)
+    stays_healthy_until(cluster, "draining")
+    stays_healthy_until(cluster, "off")
+    assert cluster.power() == "off"
+
+
+def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
+    cluster.machine(boot_seconds=10)
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    stays_healthy_until(cluster, "ready")
+    body = {"metadata": {"name": "m", "namespace": NAMESPACE}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+    stays_healthy_until(cluster, "reclaimed")
+    cluster.run(60)
+    assert problems(cluster) == []
+
+
+def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
+    cluster.machine(boot_seconds=10)
+    now = cluster.time.now().replace(microsecond=0)
+    freeze = Freeze(now + timedelta(hours=1), now, "maintenance")
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.text()})
+    cluster.claim(call=Call.MANUAL)
+    stays_healthy_until(cluster, "pending")
+    assert cluster.condition(cluster.slot(), "Waiting").status == "True"
+
+
+def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
+    cluster.machine(boot_seconds=10)
+    cluster.script("on", "m", code=1, sends=0)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed" and not cluster.fresh(claim).committed, step=10)
+    assert any("node.infra/m: JobFailed" in problem for problem in problems(cluster))
+    cluster.script("on", "m")
+    cluster.ready()
+    cluster.run(1)
+    assert problems(cluster) == []
