@@ -164,8 +164,14 @@ ANNOTATION_RECLAIM_REQUESTED_AT: Final = "5spot.finos.org/reclaim-requested-at"
 """When, by the machine's own clock; compared for equality only."""
 ANNOTATION_MIRROR_POD: Final = "kubernetes.io/config.mirror"
 """On the shadow of a static pod; such pods cannot be evicted."""
-CONTROL_PLANE_LABELS: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
-"""A node with one of these is protected."""
+CONTROL_PLANE_LABELS: Final = (
+    "node-role.kubernetes.io/control-plane",  # kubeadm, k3s, RKE2, k0s, Talos, OpenShift, Canonical Kubernetes
+    "node-role.kubernetes.io/master",  # OpenShift, and older releases of the others
+    "node-role.kubernetes.io/controlplane",  # RKE1
+    "node-role.kubernetes.io/etcd",  # k3s, RKE1, RKE2
+    "node-role.kubernetes.io/arbiter",  # OpenShift: an etcd member without an API server
+)
+"""Role labels of control plane nodes and datastore members. A node with one of these is protected."""
 NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 """Where kubelets renew their Leases."""
 

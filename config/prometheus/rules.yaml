@@ -103,6 +103,14 @@ spec:
             summary: Another machine answers as {{ $labels.slot }}
             description: Compare the host names of the machines with the node names of their slots.
             runbook_url: docs/reasons/WrongMachine.md
+        - alert: HomelabAutoscalerProtected
+          expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="Protected"}) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Machine {{ $labels.slot }} stays on because its node is protected
+            description: The node is marked as a control plane node or runs the operator. Check that this is intended.
+            runbook_url: docs/reasons/Protected.md
         - alert: HomelabAutoscalerInvalidSlot
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="InvalidSlot"}) == 1
           for: 15m

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api import names
+from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
 from homelab_autoscaler.claim.availability import Cause, obstacles
@@ -53,8 +54,8 @@ def _rehearsed(client: Client, slot: Node) -> Iterator[str]:
 
 
 def _of_node(client: Client, node: CoreNode) -> Iterator[str]:
-    if any(label in node.metadata.labels for label in names.CONTROL_PLANE_LABELS):
-        yield f"node {node.name} has a control-plane role"
+    if marker := control_plane_marker(node):
+        yield f"node {node.name} has a control-plane role ({marker})"
     for pod in filter(keeps_node_busy, client.list(Pod, field_selector=f"spec.nodeName={node.name}").items):
         if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in pod.metadata.labels:
             yield f"node {node.name} runs the manager, which is to switch it on again"

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.provider.template import quantity
 
@@ -84,9 +85,8 @@ def pool_of(  # noqa: PLR0917 - facts of the cluster, then what was asked for
 
 
 def _unfit(node: CoreNode, taken: Mapping[str, str], own_nodes: frozenset[str]) -> str:
-    labels = node.metadata.labels
-    if any(label in labels for label in names.CONTROL_PLANE_LABELS):
-        return "a control plane: without it nobody could switch it on again"
+    if marker := control_plane_marker(node):
+        return f"is part of the control plane ({marker}), which must stay on"
     if node.name in own_nodes:
         return "runs the manager, which would switch itself off"
     if node.name in taken:

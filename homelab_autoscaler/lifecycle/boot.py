@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import condition
+from homelab_api.control_plane import is_control_plane
 from homelab_api.core import Job
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import Call, ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
@@ -26,7 +27,6 @@ from homelab_autoscaler.lifecycle.job_spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs import ForeignJobError, counts_from, unreleased
 from homelab_autoscaler.lifecycle.lock import LockKind, LockRefusedError
 from homelab_autoscaler.lifecycle.machine import Event, NodeMachine
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
 from homelab_autoscaler.lifecycle.power_command import command
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.refusals import Place

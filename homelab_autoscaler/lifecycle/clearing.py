@@ -15,6 +15,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import condition
+from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
@@ -23,7 +24,6 @@ from homelab_autoscaler.lifecycle.node_marks import (
     closed,
     drain_patches,
     drain_started_at,
-    is_control_plane,
     reopened,
 )
 from homelab_autoscaler.runtime import ApiError
@@ -125,8 +125,8 @@ class NodeClearing:
         node = scope.node
         if node is None or scope.slot.spec.allow_control_plane:
             return ""
-        if is_control_plane(node):
-            return f"node {node.name} has a control-plane role: set spec.allowControlPlane to switch it off"
+        if marker := control_plane_marker(node):
+            return f"node {node.name} has a control-plane role ({marker}): set spec.allowControlPlane to power it off"
         if self._own_node and node.name == self._own_node:
             return f"node {node.name} runs this manager: move the manager, or set spec.allowControlPlane"
         return ""

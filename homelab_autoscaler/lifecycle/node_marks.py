@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CoreNode, Taint
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call
@@ -21,11 +22,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
 
 _AUTOSCALER_TAINTS: Final = frozenset({names.TAINT_TO_BE_DELETED, names.TAINT_DELETION_CANDIDATE})
-
-
-def is_control_plane(node: CoreNode) -> bool:
-    """Whether the node carries a control-plane role: never powered off, reclaimed or deleted unless allowed."""
-    return any(label in node.metadata.labels for label in names.CONTROL_PLANE_LABELS)
 
 
 def drain_started_at(node: CoreNode) -> datetime | None:

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
 from homelab_autoscaler.phase import row
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, StrategicMergePatch
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.node_marks import is_control_plane
+from homelab_api.control_plane import has_control_plane_role
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -34,7 +34,8 @@ class Protection:
 
     def of(self, node: CoreNode, slot: Node | None = None) -> str:
         """Why nothing may be ejected from the node; "" if it may."""
-        if is_control_plane(node) and not (slot is not None and slot.spec.allow_control_plane):
+        # Only role labels count here. Otherwise a compromised node could keep its owner from reclaiming it.
+        if has_control_plane_role(node) and not (slot is not None and slot.spec.allow_control_plane):
             return f"node {node.name} has a control-plane role"
         if node.name == self.own_node and not any(_fit(other) for other in self.nodes() if other.name != node.name):
             return f"node {node.name} runs the manager, and no other node could"

@@ -54,7 +54,7 @@ CASES = {
     "AdmissionFails": (11, {**HERE, "code": "500"}, {ADMITS(500): "0+1x90"}, {ADMITS(200): "0+1x90"}),
     **{name: of_slot(name, 0) for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "Exhausted")},
     **{name: of_slot(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "Refused")},
-    "WrongMachine": of_slot("WrongMachine", 5),
+    **{name: of_slot(name, 5) for name in ("WrongMachine", "Protected")},
     "DrainBlocked": of_slot("DrainBlocked", 60),
     "PoolSuspect": of_pool("PoolSuspect", 0, 'status="True"', 'status="False"'),
     "AutoscalerSilent": of_pool("AutoscalerConnected", 5, 'reason="Silent"', 'reason="NeverCalled"'),

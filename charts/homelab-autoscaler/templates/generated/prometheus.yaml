@@ -143,6 +143,15 @@ spec:
           for: '5m'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerProtected
+          annotations:
+            description: 'The node is marked as a control plane node or runs the operator. Check that this is intended.'
+            runbook_url: docs/reasons/Protected.md
+            summary: 'Machine {{ "{{" }} $labels.slot }} stays on because its node is protected'
+          expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="Protected"}) == 1'
+          for: '5m'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerInvalidSlot
           annotations:
             description: 'Its condition InvalidSlot says what to change.'
