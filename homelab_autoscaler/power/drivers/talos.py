@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import socket
 import ssl
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -33,6 +34,8 @@ from homelab_autoscaler.power.driver import (
 from homelab_autoscaler.power.trust import trusting
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from google.protobuf.message import Message
 
 _PORT: Final = 50000
@@ -149,9 +152,25 @@ def _mutual(name: str, tools: Tools) -> ssl.SSLContext:
     """Trust in the cluster's authority, and our own certificate."""
     trust = trusting(tools.secret(name, "ca.crt"), name)
     trust.set_alpn_protocols(["h2"])
-    certificate, key = (tools.secret_file(name, part) for part in ("tls.crt", "tls.key"))
+    certificate = tools.secret_file(name, "tls.crt")
+    # talosctl writes a PKCS #8 key under a PEM label that OpenSSL does not know.
+    key = tools.secret(name, "tls.key").replace("ED25519 PRIVATE KEY-----", "PRIVATE KEY-----")
     try:
-        trust.load_cert_chain(certificate, key, password="")  # without one a locked key would ask the terminal
+        with _in_memory_file(f"{key}\n".encode()) as path:
+            trust.load_cert_chain(certificate, path, password="")  # without one a locked key would ask the terminal
     except ssl.SSLError as error:
         raise SettingError(f'tls.crt and tls.key of Secret "{name}" are no pair in PEM form') from error
     return trust
+
+
+@contextlib.contextmanager
+def _in_memory_file(content: bytes) -> Iterator[str]:
+    """Yield a path from which `content` can be read once. `ssl` loads keys only from paths, and keys stay off disk."""
+    reader, writer = os.pipe()
+    try:
+        with os.fdopen(writer, "wb", buffering=0) as pipe:
+            os.set_blocking(writer, False)  # Content larger than the pipe's buffer is truncated instead of hanging.
+            pipe.write(content)
+        yield f"/dev/fd/{reader}"
+    finally:
+        os.close(reader)

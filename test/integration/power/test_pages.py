@@ -1,11 +1,15 @@
 """What docs/power has people type, and its recipes, with a device of the tests in the place of theirs."""
 
+import base64
 import json
 import os
 import shlex
 import subprocess
 
 import pytest
+import yaml
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from installed.world import kubectl
 from pages import commands, manifest
 from partners.http import PASSWORD, FirstShelly, Redfish, Tasmota
@@ -17,6 +21,7 @@ from partners.sushy import SushyBmc
 from partners.talos import TalosMachine
 
 from homelab_autoscaler.power.driver import Exit
+from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.order import Way
 
 pytestmark = pytest.mark.partners
@@ -72,6 +77,24 @@ def test_talos(tmp_path, monkeypatch):
         typed(new, {})
         assert "Server:" in typed(version, {"10.0.0.10": f"127.0.0.1:{machine.port}"})
         assert machine.asked
+
+
+def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(desk, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    typed("talosctl gen config lab https://127.0.0.1:6443", {})
+    login = yaml.safe_load((tmp_path / "talosconfig").read_text())["contexts"]["lab"]
+    fields = {"ca.crt": "ca", "tls.crt": "crt", "tls.key": "key"}
+    secret = {key: base64.b64decode(login[field]).decode() for key, field in fields.items()}
+    ca = next(yaml.safe_load_all((tmp_path / "controlplane.yaml").read_text()))["machine"]["ca"]
+    authority = (
+        x509.load_pem_x509_certificate(base64.b64decode(ca["crt"])),
+        load_pem_private_key(base64.b64decode(ca["key"]).replace(b"ED25519 PRIVATE", b"PRIVATE"), None),
+    )
+    with TalosMachine(tmp_path, authority) as machine:
+        assert machine.secrets["tls.key"].splitlines()[0] == secret["tls.key"].splitlines()[0]
+        monkeypatch.setattr(talos, "_PORT", machine.port)
+        assert desk.switch(machine, Way.OFF, secret) is Exit.DONE, desk.said
+        assert machine.commands() == ["off"]
 
 
 def test_the_fingerprint_that_openssl_prints_is_the_one_that_a_slot_pins(desk, tmp_path, control_plane):

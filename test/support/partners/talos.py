@@ -1,43 +1,109 @@
 """A machine with the Machine API of Talos Linux, on grpcio: nobody offers one to test against."""
 
 import base64
+import contextlib
+import ipaddress
 import json
+import select
+import socket
+import socketserver
+import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 import grpc
 import protobuf
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.x509.oid import NameOID
 
 from homelab_api.externalgrpc.talos_pb2 import ShutdownRequest
-from homelab_autoscaler.provider.certificates import issue, make_authority
 from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
 from partners.silence import SilentPort
 
 _DAY = timedelta(days=1)
+_TIMEOUT = 30
+
+
+def _issue(organization, authority=None):
+    """Return an Ed25519 (certificate, key) pair. Without an authority, the certificate is a self-signed CA."""
+    key, now = Ed25519PrivateKey.generate(), datetime.now(UTC)
+    subject = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)])
+    issuer, signer = (authority[0].subject, authority[1]) if authority else (subject, key)
+    builder = (
+        x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), now - _DAY, now + _DAY)
+        .add_extension(x509.BasicConstraints(ca=authority is None, path_length=None), critical=True)
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False)
+    )
+    return builder.sign(signer, None), key
+
+
+def _pem(certificate, key):
+    pem, unencrypted = serialization.Encoding.PEM, serialization.NoEncryption()
+    private = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, unencrypted)
+    return certificate.public_bytes(pem).decode(), private.decode()
+
+
+class _TlsProxy(socketserver.ThreadingTCPServer):
+    """Terminates TLS in front of grpcio, whose TLS library does not accept Ed25519 client certificates."""
+
+    allow_reuse_address = True
+    daemon_threads = True
+
+    def __init__(self, context, backend_port):
+        super().__init__(("127.0.0.1", free_port()), None)
+        self._context, self._backend = context, ("127.0.0.1", backend_port)
+
+    def finish_request(self, request, _address):
+        request.settimeout(_TIMEOUT)
+        with (
+            contextlib.suppress(OSError),
+            self._context.wrap_socket(request, server_side=True) as client,
+            socket.create_connection(self._backend, _TIMEOUT) as backend,
+        ):
+            peers = {client: backend, backend: client}
+            while readable := select.select(list(peers), [], [], _TIMEOUT)[0]:
+                data = readable[0].recv(65536)
+                if not data:
+                    return
+                peers[readable[0]].sendall(data)
 
 
 class TalosMachine(Partner):
-    """The machine itself: its port is silent once it is off."""
+    """The machine itself: its port is silent once it is off.
+
+    Args:
+        folder: for temporary files.
+        authority: (certificate, key) of the Talos CA. By default a new one is created.
+    """
 
     driver = "talos"
     off_only = True
     is_the_machine = True
 
-    def __init__(self, folder):
+    def __init__(self, folder, authority=None):
         super().__init__(folder)
-        now = datetime.now(UTC)
-        self._authority, stranger = (make_authority("talos", now, _DAY) for _ in range(2))
-        self._own = issue(self._authority, "node", now, _DAY, hosts=("127.0.0.1",), server=True)
+        authority = authority or _issue("talos")
+        trusted = _pem(*authority)[0]
+        own = folder / "talos-node.pem"
+        own.write_text("".join(_pem(*_issue("node", authority))))
+        self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._tls.load_cert_chain(own)
+        self._tls.load_verify_locations(cadata=trusted)
+        self._tls.verify_mode = ssl.CERT_REQUIRED
+        self._tls.set_alpn_protocols(["h2"])
 
-        def secret(authority):
-            client = issue(authority, "os:operator", now, _DAY, server=False)
-            trust = self._authority.certificate.decode()
-            return {"ca.crt": trust, "tls.crt": client.certificate.decode(), "tls.key": client.key.decode()}
+        def secret(signer):
+            certificate, key = _pem(*_issue("os:operator", signer))
+            # talosctl writes PKCS #8 under a PEM label of its own.
+            key = key.replace("PRIVATE KEY-----", "ED25519 PRIVATE KEY-----")
+            return {"ca.crt": trusted, "tls.crt": certificate, "tls.key": key}
 
-        self.secrets, self.wrong = secret(self._authority), secret(stranger)
-        self._server = self._silence = None
+        self.secrets, self.wrong = secret(authority), secret(_issue("talos"))
+        self._server = self._proxy = self._silence = None
         self._leaving = threading.Lock()
         self.port = 0
         self.asked = []
@@ -58,10 +124,10 @@ class TalosMachine(Partner):
         self._server.add_generic_rpc_handlers(
             (grpc.method_handlers_generic_handler("machine.MachineService", handlers),)
         )
-        pair = [(self._own.key, self._own.certificate)]
-        login = grpc.ssl_server_credentials(pair, self._authority.certificate, require_client_auth=True)
-        self.port = self._server.add_secure_port(f"127.0.0.1:{free_port()}", login)
+        self._proxy = _TlsProxy(self._tls, self._server.add_insecure_port(f"127.0.0.1:{free_port()}"))
+        self.port = self._proxy.server_address[1]
         self._server.start()
+        threading.Thread(target=self._proxy.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         return self
 
     def __exit__(self, *_):
@@ -71,6 +137,8 @@ class TalosMachine(Partner):
     def leave(self):
         with self._leaving:
             if self._silence is None:
+                self._proxy.shutdown()
+                self._proxy.server_close()
                 self._server.stop(0).wait()
                 self._silence = SilentPort(self.port)
 
