@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from homelab_api.polarity import Polarity
 from homelab_api.v2alpha1 import SlotCondition, SlotPhase
 from homelab_autoscaler.monitoring.catalog import catalog
 from homelab_autoscaler.phase.stretch import JOULES_PER_KWH
@@ -34,16 +35,8 @@ COLOURS = {
     SlotPhase.RECLAIMED: "purple",
 }
 TROUBLE = (
-    SlotCondition.NEEDS_HUMAN,
-    SlotCondition.POWER_UNKNOWN,
-    SlotCondition.POWER_MISMATCH,
-    SlotCondition.POWER_FLAPPING,
-    SlotCondition.EXHAUSTED,
-    SlotCondition.WRONG_MACHINE,
-    SlotCondition.INVALID_SLOT,
-    SlotCondition.UNKNOWN_GROUP,
-    SlotCondition.REFUSED,
-    SlotCondition.DRAIN_BLOCKED,
+    *(kind for kind in SlotCondition if kind.polarity is Polarity.PROBLEM_IF_TRUE),
+    SlotCondition.DRAIN_BLOCKED,  # A problem for most of its reasons. The metric has no reason label.
 )
 
 

@@ -328,7 +328,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"NeedsHuman|PowerUnknown|PowerMismatch|PowerFlapping|Exhausted|WrongMachine|InvalidSlot|UnknownGroup|Refused|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
+              "expr": "count(max by (group, slot) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|PowerOwed|JobFailed|JobLost|PowerUnknown|PowerFlapping|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|Refused|WrongMachine|SharedProviderId|CircuitLimitsDiffer|TokenNotMounted|DrainBlocked\"})) or 0 * sum(max by (group, phase) (homelab_autoscaler_group_slots{job=~\"$job\",group=~\"$group\",phase=~\"off\"}))",
               "legendFormat": "In trouble",
               "instant": true,
               "range": false
@@ -539,7 +539,7 @@ data:
           "targets": [
             {
               "refId": "A",
-              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"NeedsHuman|PowerUnknown|PowerMismatch|PowerFlapping|Exhausted|WrongMachine|InvalidSlot|UnknownGroup|Refused|DrainBlocked\"})",
+              "expr": "max by (group, slot, condition) (homelab_autoscaler_slot_condition{job=~\"$job\",group=~\"$group\",condition=~\"UnknownGroup|InvalidSlot|Exhausted|PowerOwed|JobFailed|JobLost|PowerUnknown|PowerFlapping|PowerMismatch|NeedsHuman|Protected|AnnotationUnreadable|Refused|WrongMachine|SharedProviderId|CircuitLimitsDiffer|TokenNotMounted|DrainBlocked\"})",
               "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} {{ "{{" }}condition}}",
               "instant": false,
               "range": true
