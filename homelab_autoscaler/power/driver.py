@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from homelab_autoscaler.power.meter import Reading
+from homelab_autoscaler.power.redaction import Redactor
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -127,6 +128,7 @@ class Tools:
         sent: whether a command may have reached a device.
         shown: what the last device that was asked showed of the machine.
         meter: what its meter showed afterwards.
+        redactor: knows every Secret value that was read. Shorten text from a device only with its `excerpt`.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: Clock, sender: str = "") -> None:
@@ -136,6 +138,7 @@ class Tools:
         self.sent = False
         self.shown = Says.UNKNOWN
         self.meter = Reading()
+        self.redactor = Redactor()
 
     def secret(self, name: str, key: str) -> str:
         """A value of a Secret, without the line feed that editors put at its end.
@@ -154,7 +157,11 @@ class Tools:
     def optional_secret(self, name: str, key: str) -> str | None:
         """As `secret`; None if the key is not there."""
         path = self._secrets.get(name, Path()) / key
-        return path.read_text(encoding="utf-8").rstrip("\r\n") if path.is_file() else None
+        if not path.is_file():
+            return None
+        value = path.read_text(encoding="utf-8").rstrip("\r\n")
+        self.redactor.add(value)
+        return value
 
     def secret_file(self, name: str, key: str) -> Path:
         """Where a value of a Secret lies, for libraries that read files; raises as `secret`."""

@@ -33,6 +33,7 @@ from homelab_autoscaler.power.driver import (
 from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.meter import Reading
 from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Way
+from homelab_autoscaler.power.redaction import RedactedStream
 from homelab_autoscaler.power.relay import RelaySwitching
 from homelab_autoscaler.power.switching import Cutting, Switching
 
@@ -154,6 +155,7 @@ def _switch(way: Way, driver: Driver, switching: Switching, cutting: Cutting) ->
 def last_words(code: Exit, text: str, tools: Tools) -> str:
     """One printable line, bounded. It begins with what is known: of an end that was shown, whether it is on or off."""
     shown = tools.shown.value if code is Exit.DONE and tools.shown in {Says.ON, Says.OFF} else _WORDS[code]
+    text = tools.redactor.excerpt(text, _LONGEST)
     line, tail = "".join(letter if letter.isprintable() else " " for letter in f"{shown}: {text}"), tools.meter.tail()
     return line[: _LONGEST - len(tail)] + tail
 
@@ -171,6 +173,8 @@ def main(environment: Mapping[str, str], *, asks: bool = False) -> int:
     message = environment.get(ENV_MESSAGE, "")
     secrets = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
     tools = Tools(secrets, clock, environment.get("JOB_NAME", ""))
+    # Not restored: libraries also log and print tracebacks from other threads and while the interpreter exits.
+    sys.stdout, sys.stderr = (RedactedStream(stream, tools.redactor) for stream in (sys.stdout, sys.stderr))
     if not asks and not environment.get(ENV_RELEASED):
         text = "this Job was not released by the manager: nothing was sent; claims switch machines"
         return _say(Exit.SETTING, text, message, tools)

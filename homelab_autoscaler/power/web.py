@@ -72,6 +72,7 @@ class WebClient:
     ) -> None:
         self._address = device.address.rstrip("/")
         self._login = login
+        self._redactor = tools.redactor
         agent = f"homelab-autoscaler ({tools.sender or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": agent, **headers}
         trust: dict[str, Any] = {}
@@ -143,6 +144,7 @@ class WebClient:
     ) -> urllib3.BaseHTTPResponse:
         if not path.startswith("/"):
             raise RefusedError(f"{self._address} names another host: nothing is sent there")
+        self._redactor.add(headers.get("Authorization", "").partition(" ")[2])
         if command:
             # A connection that the device has just closed would leave open whether the command arrived.
             self._pool.clear()
@@ -150,16 +152,18 @@ class WebClient:
             return self._pool.request(method, self._address + path, body=data, headers=headers, redirect=False)
         except (SSLError, ssl.SSLError) as error:
             raise CredentialsError(
-                f"the certificate of {self._address} is not the expected one ({_short(error)}): check caSecretName or "
-                "certificateSha256"
+                f"the certificate of {self._address} is not the expected one ({self._short(error)}): check "
+                "caSecretName or certificateSha256"
             ) from error
         except HTTPError as error:
             cause = error.reason if isinstance(error, MaxRetryError) else error
             if not command or isinstance(cause, NewConnectionError | urllib3.exceptions.ConnectTimeoutError):
                 raise ConnectError(
-                    f"{self._address} does not answer ({_short(cause)}): check address and network"
+                    f"{self._address} does not answer ({self._short(cause)}): check address and network"
                 ) from error
-            raise UnprovenError(f"{self._address} took the command and did not answer ({_short(cause)})") from error
+            raise UnprovenError(
+                f"{self._address} took the command and did not answer ({self._short(cause)})"
+            ) from error
 
     def _judged(self, answer: urllib3.BaseHTTPResponse, *, command: bool) -> Answer:
         text = answer.data.decode("utf-8", "replace")
@@ -174,8 +178,11 @@ class WebClient:
             )
         busy = answer.status in _BUSY or (not command and answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR)
         kind = BusyError if busy else RefusedError
-        said = " ".join((_message(text) or answer.reason or "nothing more").split())
-        raise kind(f"{self._address} answered {answer.status}: {said[:_LONGEST]}")
+        said = self._redactor.excerpt(_message(text) or answer.reason or "nothing more", _LONGEST)
+        raise kind(f"{self._address} answered {answer.status}: {said}")
+
+    def _short(self, error: BaseException | None) -> str:
+        return self._redactor.excerpt(f"{type(error).__name__}: {error}", _LONGEST)
 
     def close(self) -> None:
         """End the connection."""
@@ -194,7 +201,3 @@ def _message(text: str) -> str:
     told = error.get("@Message.ExtendedInfo")
     entries = [str(entry.get("Message", "")) for entry in told if isinstance(entry, dict)] if told else []
     return " ".join(entry for entry in entries if entry) or str(error.get("message") or error.get("errors") or "")
-
-
-def _short(error: BaseException | None) -> str:
-    return f"{type(error).__name__}: {error}"[:_LONGEST]

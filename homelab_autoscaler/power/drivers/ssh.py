@@ -133,15 +133,18 @@ class SshDriver(Driver):
                 "authorized_keys"
             ) from error
         except (OSError, asyncssh.Error) as error:
-            said = f"{type(error).__name__}: {error}"[:_LONGEST]
+            said = self._excerpt(f"{type(error).__name__}: {error}")
             raise ConnectError(f"{self._where} answers, and lets nobody log in ({said})") from error
 
     def _nobody(self, error: Exception) -> ConnectError:
         """Nobody there at all, which a machine that is off looks like, or somebody who does not want us."""
-        said = f"{type(error).__name__}: {error}"[:_LONGEST]
+        said = self._excerpt(f"{type(error).__name__}: {error}")
         silent = isinstance(error, TimeoutError) or (isinstance(error, OSError) and error.errno in _SILENT)
         kind = _SilentError if silent and not self._settings.other_host else ConnectError
         return kind(f"no SSH server answers at {self._where} ({said}): check host, port and network")
+
+    def _excerpt(self, text: str) -> str:
+        return self.tools.redactor.excerpt(text, _LONGEST)
 
     def _knock(self) -> Says:
         """Whether the port still answers; logging in would be refused while a system goes."""
@@ -169,7 +172,7 @@ class SshDriver(Driver):
         if status == 0 or (status is None and not self._settings.other_host):
             return
         lines = str(done.stderr or "").strip().splitlines()
-        said = f"the command on {self._where} ended with {status}" + (f": {lines[-1][:_LONGEST]}" if lines else "")
+        said = f"the command on {self._where} ended with {status}" + (f": {self._excerpt(lines[-1])}" if lines else "")
         if status in _NOT_RUN or not self._settings.command:
             self._told = False
             raise RefusedError(f"{said}: check the rights of {self._settings.user}")

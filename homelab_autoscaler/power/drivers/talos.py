@@ -131,7 +131,7 @@ class TalosDriver(Driver):
             await asyncio.sleep(0)
 
     def _refused(self, error: GRPCError, *, command: bool) -> PowerError:
-        said = f"{error.status.name.lower().replace('_', ' ')}: {error.message}"[:200]
+        said = self.tools.redactor.excerpt(f"{error.status.name.lower().replace('_', ' ')}: {error.message}", 200)
         if error.status in _NO_RIGHT:
             return CredentialsError(f"Talos refuses ({said}): the certificate needs the role os:operator")
         if error.status is Status.UNAVAILABLE and self._settings.endpoints:

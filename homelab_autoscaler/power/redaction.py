@@ -1,0 +1,105 @@
+"""Removal of Secret values from the output of a power Job. Devices and libraries may echo what they were sent."""
+
+from __future__ import annotations
+
+import base64
+import io
+import re
+from html.entities import codepoint2name
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from typing import TextIO
+
+_MASK: Final = "***"
+_PLAIN: Final = re.compile(r"[A-Za-z0-9]+")
+_ENTITIES: Final = {**codepoint2name, ord("'"): "apos"}
+_BACKSLASHES: Final = 4
+"""What one backslash becomes when it is escaped twice."""
+
+
+class Redactor:
+    """Replaces known values with `***`: raw, base64, percent-encoded, or escaped as in JSON, HTML or Python."""
+
+    def __init__(self) -> None:
+        self._values: frozenset[str] = frozenset()
+
+    def add(self, value: str) -> None:
+        """Register a value. Each line counts separately, because output may contain only some lines of a key."""
+        encoded = base64.b64encode(value.encode()).decode()
+        self._values |= {line.strip() for line in (*value.splitlines(), encoded)} - {""}
+
+    def redact(self, text: str) -> str:
+        """Return `text` without the registered values."""
+        spans = sorted(
+            match.span()
+            for value in self._values
+            # Escaping leaves letters and digits unchanged, so this check avoids compiling most patterns.
+            if all(run in text for run in _PLAIN.findall(value))
+            for match in re.finditer(_pattern(value), text)
+        )
+        parts, position = [], 0
+        for start, end in spans:
+            if start >= position:
+                parts += [text[position:start], _MASK]
+            position = max(position, end)
+        return "".join([*parts, text[position:]])
+
+    def excerpt(self, text: str, limit: int) -> str:
+        """Return one line of at most `limit` characters. Redacts first, because a truncated value would not match."""
+        return " ".join(self.redact(text).split())[:limit]
+
+
+def _pattern(value: str) -> str:
+    """Match each character in any of its escaped forms, because encoders differ in which characters they escape."""
+    parts = []
+    for character, repeats in groupby(value):
+        count = len(list(repeats))
+        if _PLAIN.fullmatch(character):
+            parts.append(character * count)
+        else:
+            most = count * _BACKSLASHES if character == "\\" else count
+            parts.append(f"(?:{'|'.join(_forms(character))}){{1,{most}}}")
+    return "".join(parts)
+
+
+def _forms(character: str) -> list[str]:
+    """Return regular expressions for the escaped forms of one character. The literal form comes last."""
+    code, utf8, utf16 = ord(character), character.encode(), character.encode("utf-16-be").hex(" ", 2).split()
+    backslash = rf"\\{{1,{_BACKSLASHES}}}"
+    escaped = [
+        "".join(f"%(?:25)?{byte:02x}" for byte in utf8),
+        "".join(f"{backslash}x{byte:02x}" for byte in utf8),
+        "".join(f"{backslash}u{unit}" for unit in utf16),
+        f"{backslash}(?:x|u0000|u000)0?{code:x}",
+        f"&(?:#0{{0,3}}{code}|#x0{{0,3}}{code:x}|{_ENTITIES.get(code, '#')});",
+    ]
+    if character.isspace():
+        escaped += [r"\s", r"\+", "%2b", f"{backslash}t"]
+    if character in "\"'/":
+        escaped.append(backslash + character)
+    return [f"(?i:{'|'.join(escaped)})", *map(re.escape, dict.fromkeys((utf8.decode("latin-1"), character)))]
+
+
+class RedactedStream(io.TextIOBase):
+    """A text stream that redacts whole lines, because a value may be split over several writes."""
+
+    def __init__(self, stream: TextIO, redactor: Redactor) -> None:
+        self._stream = stream
+        self._redactor = redactor
+        self._pending = ""
+
+    def write(self, text: str) -> int:
+        """Pass on the completed lines and keep the rest."""
+        lines, newline, self._pending = (self._pending + text).rpartition("\n")
+        if newline:
+            self._stream.write(self._redactor.redact(lines) + newline)
+            self._stream.flush()
+        return len(text)
+
+    def close(self) -> None:
+        """Pass on an unfinished last line. The wrapped stream stays open."""
+        if self._pending:
+            self.write("\n")
+        super().close()

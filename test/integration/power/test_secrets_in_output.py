@@ -1,0 +1,144 @@
+"""No Secret value reaches the output of a power Job, even if a device echoes it."""
+
+import base64
+import html
+import json
+import os
+import subprocess
+import sys
+from urllib.parse import parse_qs, quote, quote_plus, urlsplit
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from partners.http import Tasmota
+from partners.ssh import SshMachine
+
+from homelab_autoscaler.power import run
+from homelab_autoscaler.power.driver import Exit
+from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_SECRETS, PowerOrder, Step, Way
+from homelab_autoscaler.power.redaction import Redactor
+
+PASSWORD = "Xq7z  Wv9k&<\"'/\\+ü😀Jm4p"
+FRAGMENTS = ("Xq7z", "Wv9k", "Jm4p")
+ENCODINGS = {
+    "raw": str,
+    "percent": lambda text: quote(text, safe=""),
+    "form": quote_plus,
+    "percent twice": lambda text: quote(quote_plus(text)),
+    "base64": lambda text: base64.b64encode(text.encode()).decode(),
+    "JSON": json.dumps,
+    "JSON from Go and PHP": lambda text: json.dumps(text).replace("<", "\\u003c").replace("/", "\\/"),
+    "HTML": html.escape,
+    "HTML with numbers": lambda text: text.encode("ascii", "xmlcharrefreplace").decode(),
+    "repr": repr,
+    "repr of bytes": lambda text: repr(text.encode()),
+    "repr of JSON": lambda text: repr(json.dumps(text)),
+    "read as Latin-1": lambda text: text.encode().decode("latin-1"),
+}
+
+
+@pytest.mark.parametrize("encoding", ENCODINGS)
+@given(middle=st.text(st.characters(categories=("L", "N", "P", "S", "Zs")), max_size=8) | st.just(PASSWORD))
+def test_redactor_removes_value_in_every_encoding(encoding, middle):
+    secret, redactor = f"first{middle}last", Redactor()
+    redactor.add(secret)
+    assert (
+        redactor.redact(f"got: {ENCODINGS[encoding](secret)}.").translate(str.maketrans("", "", "b'\"")) == "got: ***."
+    )
+
+
+def test_redactor_removes_overlapping_values_and_single_lines_of_a_key():
+    redactor = Redactor()
+    for value in ("admin", "minute-42", "", "line-one\nline-two\n"):
+        redactor.add(value)
+    assert redactor.redact("adminute-42, line-two, other") == "***, ***, other"
+
+
+class EchoingPlug(Tasmota):
+    """Answers 404 with a page that repeats the request, as Tasmota does for a wrong path."""
+
+    def __init__(self, folder, page):
+        super().__init__(folder)
+        self.secrets = {"password": PASSWORD}
+        self._page = page
+
+    def serve(self, request, method):
+        data = self._page(request, parse_qs(urlsplit(request.path).query)["password"][0]).encode()
+        request.send_response(404)
+        request.send_header("Content-Length", str(len(data)))
+        request.end_headers()
+        request.wfile.write(data)
+
+
+PAGES = {
+    "decoded query": lambda _, password: f"File Not Found\n password: {password}\n",
+    "request line": lambda request, _: request.path,
+    "Authorization header": lambda request, _: request.headers["Authorization"],
+    "JSON": lambda _, password: json.dumps({"error": [{"password": password}]}),
+    "across the length limit": lambda _, password: "." * 190 + password,
+}
+
+
+def assert_no_secret(output):
+    basic = base64.b64encode(f"admin:{PASSWORD}".encode()).decode()
+    assert [part for part in (*FRAGMENTS, basic[8:20]) if part in output] == []
+    assert "***" in output
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_password_echoed_by_a_device_is_not_in_the_message(desk, tmp_path, page):
+    with EchoingPlug(tmp_path, PAGES[page]) as plug:
+        assert desk.switch(plug, Way.ASK) is Exit.REFUSED
+    assert "answered 404" in desk.said[-1]
+    assert_no_secret(desk.said[-1])
+
+
+def test_key_printed_by_an_ssh_command_is_not_in_the_message(desk, tmp_path):
+    class Leaking(SshMachine):
+        async def _run(self, process):
+            process.stderr.write("." * 100 + self.secrets["ssh-privatekey"].splitlines()[2])
+            process.exit(1)
+
+    with Leaking(tmp_path) as host:
+        assert desk.switch(host, Way.OFF) is Exit.REFUSED
+    assert "...***: check" in desk.said[-1]
+
+
+def test_termination_message_is_redacted_before_it_is_truncated(desk):
+    tools = desk.tools({"password": PASSWORD})
+    assert_no_secret(run.last_words(Exit.REFUSED, "." * 380 + tools.secret("device", "password"), tools))
+
+
+LEAKING_DRIVER = """
+import logging, os, sys, threading
+from homelab_autoscaler.power import run
+
+def carry_out(order, tools):
+    password = tools.secret("device", "password")
+    print(password)
+    logging.warning("login with %r", password)
+    thread = threading.Thread(target=int, args=(password,))
+    thread.start()
+    thread.join()
+    return run.Exit.REFUSED, password
+
+run.carry_out = carry_out
+sys.exit(run.main(os.environ, asks=True))
+"""
+
+
+def test_job_redacts_stdout_logs_tracebacks_and_termination_message(desk, tmp_path):
+    desk.tools({"password": PASSWORD})
+    environment = {
+        **os.environ,
+        ENV_ORDER: PowerOrder(Way.ASK, (Step("plug", {}),), 60).text(),
+        ENV_SECRETS: str(tmp_path / "device"),
+        ENV_MESSAGE: str(tmp_path / "message"),
+    }
+    command = [sys.executable, "-c", LEAKING_DRIVER]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == Exit.REFUSED
+    assert "Traceback" in done.stderr
+    for output in (done.stdout, done.stderr, (tmp_path / "message").read_text()):
+        assert_no_secret(output)
