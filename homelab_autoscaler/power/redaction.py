@@ -76,7 +76,7 @@ def _forms(character: str) -> list[str]:
         f"&(?:#0{{0,3}}{code}|#x0{{0,3}}{code:x}|{_ENTITIES.get(code, '#')});",
     ]
     if character.isspace():
-        escaped += [r"\s", r"\+", "%2b", f"{backslash}t"]
+        escaped += [rf"(?!{re.escape(character)})\s", r"\+", "%2b", f"{backslash}t"]
     if character in "\"'/":
         escaped.append(backslash + character)
     return [f"(?i:{'|'.join(escaped)})", *map(re.escape, dict.fromkeys((utf8.decode("latin-1"), character)))]

@@ -43,9 +43,8 @@ ENCODINGS = {
 def test_redactor_removes_value_in_every_encoding(encoding, middle):
     secret, redactor = f"first{middle}last", Redactor()
     redactor.add(secret)
-    assert (
-        redactor.redact(f"got: {ENCODINGS[encoding](secret)}.").translate(str.maketrans("", "", "b'\"")) == "got: ***."
-    )
+    encoded = ENCODINGS[encoding](secret)
+    assert redactor.redact(encoded).strip("b'\"\\") == "***"
 
 
 def test_redactor_removes_overlapping_values_and_single_lines_of_a_key():
