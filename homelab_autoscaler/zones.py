@@ -14,6 +14,8 @@ from zoneinfo import ZoneInfo
 
 import tzdata
 
+from homelab_api.meta import abbreviate
+
 VERSION: Final[str] = tzdata.IANA_VERSION
 """Release of the IANA time zone database, like `2026f`."""
 
@@ -36,7 +38,7 @@ def zone(name: str) -> ZoneInfo:
         ValueError: there is none; upper and lower case count.
     """
     if name not in names():
-        raise ValueError(f'no time zone is named "{name}"')
+        raise ValueError(f'no time zone is named "{abbreviate(name)}"')
     with resources.files(tzdata).joinpath("zoneinfo", *name.split("/")).open("rb") as data:
         return ZoneInfo.from_file(data, key=name)
 

@@ -23,9 +23,14 @@ JsonObject: TypeAlias = dict[str, Any]
 
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
 _DURATION_PART = re.compile(r"(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|h|m|s)")
-QUANTITY_PATTERN = (
-    r"^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$"
-)
+MAX_SCALAR_LENGTH = 64
+"""Characters of a duration, quantity, timestamp or number. Longer text is rejected before it is parsed."""
+
+
+def abbreviate(text: str, limit: int = MAX_SCALAR_LENGTH) -> str:
+    """Shorten untrusted text for a message. The middle is dropped, because a message often ends with the fix."""
+    half = (limit - 1) // 2
+    return text if len(text) <= limit else f"{text[:half]}…{text[-half:]}"
 
 
 def parse_duration(text: str) -> timedelta:
@@ -34,6 +39,9 @@ def parse_duration(text: str) -> timedelta:
     Raises:
         ValueError: naming the text and the accepted form; a bare number has no unit and is refused.
     """
+    # The regular expression takes quadratic time and holds the interpreter lock.
+    if len(text) > MAX_SCALAR_LENGTH:
+        raise ValueError(f'duration "{abbreviate(text)}" has too many characters: write it like "90s" or "12m10s"')
     parts = _DURATION_PART.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
         raise ValueError(f'duration "{text}" is not understood: write a number with a unit, like "90s" or "12m10s"')

@@ -99,8 +99,8 @@ def last_handled(slot: Node) -> HandledRequest | None:
     """What stands on the slot; None without anything that can be read."""
     text = slot.metadata.annotations.get(names.ANNOTATION_LAST_RECLAIM)
     try:
-        found = json.loads(text or "null")
-    except (ValueError, RecursionError):
+        found = annotated.parse_json(text or "null")
+    except ValueError:
         return None
     if not isinstance(found, dict):
         return None

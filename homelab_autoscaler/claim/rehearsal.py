@@ -42,9 +42,9 @@ class Rehearsal:
     def read(cls, slot: Node) -> Rehearsal | None:
         """What the slot says; None if nothing, or nothing of ours."""
         try:
-            body = json.loads(slot.metadata.annotations[names.ANNOTATION_REHEARSAL])
+            body = annotated.parse_json(slot.metadata.annotations[names.ANNOTATION_REHEARSAL])
             until, found, by = annotated.instant(body["until"]), body["found"], str(body["by"])
-        except (KeyError, ValueError, TypeError, RecursionError):
+        except (KeyError, ValueError, TypeError):
             return None
         return None if until is None else cls(until, Call(found) if found in RESTORED else None, by)
 

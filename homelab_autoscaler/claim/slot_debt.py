@@ -58,8 +58,8 @@ class SlotDebt:
         if text is None:
             return None
         try:
-            body = json.loads(text)
-        except (ValueError, RecursionError):
+            body = annotated.parse_json(text)
+        except ValueError:
             return cls()
         if not isinstance(body, dict):
             return cls()

@@ -63,8 +63,8 @@ class Freeze:
         if text is None:
             return None
         try:
-            body = json.loads(text)
-        except (ValueError, RecursionError):
+            body = annotated.parse_json(text)
+        except ValueError:
             return cls(annotated.instant(text))
         if not isinstance(body, dict):
             return cls(None)
@@ -148,8 +148,8 @@ class StoodStill:
     def read(cls, claim: NodeClaim) -> StoodStill | None:
         """What stands on the claim; None if nothing does that can be read."""
         try:
-            body = json.loads(claim.metadata.annotations.get(names.ANNOTATION_STOOD_STILL, "{}"))
-        except (ValueError, RecursionError):
+            body = annotated.parse_json(claim.metadata.annotations.get(names.ANNOTATION_STOOD_STILL, "{}"))
+        except ValueError:
             return None
         until = annotated.instant(body.get("until")) if isinstance(body, dict) else None
         return cls(until, annotated.duration(body.get("left"))) if until is not None else None

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
+from homelab_api.meta import abbreviate
 from homelab_api.revision import SCHEMA
+from homelab_autoscaler.claim import annotated
 from homelab_autoscaler.cli.cluster import APPLY, KINDS, told
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition
@@ -68,9 +70,9 @@ class SchemaGuard:
             for kind in KINDS:
                 found = client.get(CustomResourceDefinition, kind.resource.group_resource)
                 said = found.metadata.annotations.get(names.ANNOTATION_SCHEMA, "")
-                if not said.isdecimal() or int(said) < SCHEMA:
+                if (annotated.count(said) or 0) < SCHEMA:
                     raise CommandError(
                         f'the definition of {found.name} is older than this program ({names.ANNOTATION_SCHEMA} is "'
-                        f'{said}", needed is {SCHEMA}) and would drop fields, so this manager does not lead: {APPLY}, '
-                        "or upgrade the chart with crds.enabled=true"
+                        f'{abbreviate(said)}", needed is {SCHEMA}) and would drop fields, so this manager does not '
+                        f"lead: {APPLY}, or upgrade the chart with crds.enabled=true"
                     )

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import GroupCondition
+from homelab_autoscaler.claim import annotated
 from homelab_autoscaler.doctor.finding import Check, Finding, fine, found
 from homelab_autoscaler.provider.autoscaler_flags import flags, unknown_taints
 from homelab_autoscaler.settings import Settings
@@ -58,11 +59,8 @@ def _wrong(facts: Facts, given: dict[str, list[str]]) -> Iterator[str]:
         for slot in facts.slots
         if slot.group == group.name and slot.keeps_node(group)
     ]
-    limit = (
-        int(given["ok-total-unready-count"][-1])
-        if given.get("ok-total-unready-count", [""])[-1].isdigit()
-        else _UNREADY
-    )
+    configured = annotated.count(given.get("ok-total-unready-count", [""])[-1])
+    limit = _UNREADY if configured is None else configured
     if len(kept) > limit:
         yield (
             f"{len(kept)} machines keep their Node object while they are off, and more than {limit} unready nodes stop "

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.provider.template import quantity
+from homelab_autoscaler.provider.template import quantity, valid_quantities
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -98,7 +98,7 @@ def _unfit(node: CoreNode, taken: Mapping[str, str], own_nodes: frozenset[str]) 
 
 def _group(nodes: Sequence[CoreNode], name: str, namespace: str) -> JsonObject:
     """The least that any of the machines has: the autoscaler must not plan for more."""
-    offered = [node.status.allocatable or node.status.capacity for node in nodes]
+    offered = [valid_quantities(node.status.allocatable or node.status.capacity) for node in nodes]
     capacity = {name: min((each.get(name, "0") for each in offered), key=quantity) for name in _RESOURCES}
     return {
         "apiVersion": Group.resource.api_version,

@@ -29,7 +29,7 @@ _DRIVERS: Final = {
     "ssh": re.compile(r"\bssh\b"),
 }
 """What a script uses to the driver that does the same; the plainest first."""
-_SLEEP: Final = re.compile(r"\bsleep +(\d+)(m?)\b")
+_SLEEP: Final = re.compile(r"\bsleep +(\d{1,9})(m?)\b")
 
 
 def script_notes(pod: JsonObject) -> Iterator[str]:

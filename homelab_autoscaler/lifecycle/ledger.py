@@ -70,13 +70,13 @@ class ShutdownLedger:
     def parse(cls, text: str) -> ShutdownLedger | None:
         """What the annotation's value says; None if a part of it is none of ours."""
         try:
-            body = json.loads(text)
+            body = annotated.parse_json(text)
             releases = [annotated.instant(entry) for entry in body.get("releases", [])]
             attempts = annotated.count(body.get("attempts", 0))
             told = {key: annotated.instant(body.get(key)) for key in _INSTANTS}
             limit = annotated.duration(body.get("drainLimit"))
             words = [body.get(key, "") for key in ("jobName", "asker", "lost", "countedJob", "said")]
-        except (ValueError, TypeError, AttributeError, RecursionError):
+        except (ValueError, TypeError, AttributeError):
             return None
         unread = any(at is None and body.get(key) is not None for key, at in [*told.items(), ("drainLimit", limit)])
         if unread or attempts is None or None in releases or not all(isinstance(word, str) for word in words):

@@ -84,10 +84,10 @@ class Probed:
     def read(cls, slot: Node) -> Probed:
         """What the annotation says; nothing if that is none of ours."""
         try:
-            body = json.loads(slot.metadata.annotations.get(names.ANNOTATION_PROBED, "{}"))
+            body = annotated.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBED, "{}"))
             words = [str(body.get(key, "")) for key in ("asked", "job", "answer")]
             at, against = annotated.instant(body.get("at")), annotated.count(body.get("against", 0))
-        except (ValueError, TypeError, AttributeError, RecursionError):
+        except (ValueError, TypeError, AttributeError):
             return cls()
         return cls(words[0], at, words[1], words[2], against or 0)
 

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, PowerState
+from homelab_autoscaler.claim import annotated
 from homelab_autoscaler.lifecycle.lan import is_woken
 from homelab_autoscaler.phase import power
 
@@ -118,7 +119,7 @@ def to_remember(slot: Node, node: CoreNode) -> dict[str, str]:
 def recorded(slot: Node) -> Identity:
     """What the slot's machine said when it last became ready; nothing for a record that cannot be read."""
     try:
-        said = json.loads(slot.metadata.annotations.get(names.ANNOTATION_MACHINE, ""))
+        said = annotated.parse_json(slot.metadata.annotations.get(names.ANNOTATION_MACHINE, ""))
     except ValueError:
         return Identity()
     if not isinstance(said, dict):

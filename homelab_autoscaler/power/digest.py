@@ -9,6 +9,8 @@ from typing import Final
 
 _HASHES: Final = {"SHA-256": hashlib.sha256, "MD5": hashlib.md5}
 _FIELD: Final = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|([^\s,"]+))')
+_MAX_CHALLENGE: Final = 2048
+"""Characters. Matching `_FIELD` takes quadratic time."""
 _COUNT: Final = "00000001"
 
 
@@ -25,6 +27,8 @@ def digest_answer(challenge: str, algorithm: str, method: str, path: str, login:
     Returns:
         None if the device does not ask for this algorithm.
     """
+    if len(challenge) > _MAX_CHALLENGE:
+        return None
     scheme, _, rest = challenge.partition(" ")
     fields = {name.lower(): quoted or plain for name, quoted, plain in _FIELD.findall(rest)}
     if scheme.lower() != "digest" or fields.get("algorithm", "MD5").upper() != algorithm or "nonce" not in fields:

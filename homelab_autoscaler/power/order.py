@@ -103,5 +103,5 @@ class PowerOrder:
             found: JsonObject = json.loads(text)
             steps = tuple(Step(step["driver"], step["settings"], int(step["thenWait"])) for step in found["steps"])
             return cls(Way(found["way"]), steps, int(found["timeout"]))
-        except (KeyError, TypeError, AttributeError) as error:
+        except (KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             raise ValueError(f"no power order: {error!r} in {text[:200]!r}") from error

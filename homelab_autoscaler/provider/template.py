@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.externalgrpc import corenode_pb2 as pb
-from homelab_api.meta import QUANTITY_PATTERN
+from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -27,8 +27,10 @@ _DEFAULT_LABELS: Final = {LABEL_OS: "linux", LABEL_ARCH: "amd64"}
 DEFAULT_PODS: Final = "110"
 """A kubelet's own default. Without an entry for pods, no pod fits the template."""
 
-_QUANTITY: Final = re.compile(QUANTITY_PATTERN)
-_NUMBER: Final = re.compile(r"^([+-]?[0-9.]+)(?:([eE][+-]?[0-9]+)|([KMGTPE]i|[numkMGTPE]))?$")
+# Two exponent digits, as in the CRDs: Decimal and Cluster Autoscaler both fail on huge exponents.
+_QUANTITY: Final = re.compile(
+    r"([+-]?(?:[0-9]+(?:[.][0-9]*)?|[.][0-9]+))(?:([eE][+-]?[0-9]{1,2})|([KMGTPE]i|[numkMGTPE]))?"
+)
 _BINARY: Final = {f"{prefix}i": Decimal(1024) ** power for power, prefix in enumerate("KMGTPE", 1)}
 _DECIMAL: Final = {
     prefix: Decimal(10) ** power for prefix, power in zip("numkMGTPE", (-9, -6, -3, 3, 6, 9, 12, 15, 18), strict=True)
@@ -58,13 +60,13 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
         nodes: the nodes of its machines that are registered now.
     """
     promised = group.spec.template
-    capacity = _valid(promised.capacity) if promised else {}
-    allocatable = _valid(promised.allocatable) if promised else {}
+    capacity = valid_quantities(promised.capacity) if promised else {}
+    allocatable = valid_quantities(promised.allocatable) if promised else {}
     if not capacity and not allocatable:
-        capacity = _least([_valid(slot.spec.capacity) for slot in slots if slot.spec.capacity])
+        capacity = _least([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
     if not capacity and not allocatable:
-        capacity = _least([_valid(node.status.capacity) for node in nodes])
-        allocatable = _least([_valid(node.status.allocatable) for node in nodes])
+        capacity = _least([valid_quantities(node.status.capacity) for node in nodes])
+        allocatable = _least([valid_quantities(node.status.allocatable) for node in nodes])
     capacity = {**allocatable, **capacity}
     allocatable = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0", **capacity, **allocatable}
     capacity = {**{name: allocatable[name] for name in ("pods", "cpu", "memory")}, **capacity}
@@ -111,18 +113,24 @@ def quantity(text: str) -> Decimal:
     Raises:
         ValueError: the text is no quantity.
     """
-    match = _NUMBER.match(text) if _QUANTITY.match(text) else None
+    match = _match_quantity(text)
     if match is None:
-        raise ValueError(f'"{text}" is no quantity: write a number with an optional unit, like "16", "3900m" or "64Gi"')
+        raise ValueError(
+            f'"{abbreviate(text)}" is no quantity: write a number with an optional unit, like "16", "3900m" or "64Gi"'
+        )
     number, exponent, unit = match.groups()
     if exponent:
         return Decimal(number + exponent)
     return Decimal(number) * (_BINARY.get(unit) or _DECIMAL.get(unit) or Decimal(1))
 
 
-def _valid(resources: Mapping[str, str]) -> dict[str, str]:
+def _match_quantity(text: str) -> re.Match[str] | None:
+    return _QUANTITY.fullmatch(text) if len(text) <= MAX_SCALAR_LENGTH else None
+
+
+def valid_quantities(resources: Mapping[str, str]) -> dict[str, str]:
     """Only what decodes: one bad quantity makes the autoscaler refuse the whole node. Admission reports bad ones."""
-    return {name: text for name, text in resources.items() if _QUANTITY.match(text)}
+    return {name: text for name, text in resources.items() if _match_quantity(text)}
 
 
 def _least(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:

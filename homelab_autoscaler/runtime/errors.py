@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _DENIED: Final = re.compile(
-    r"admission webhook \".*\" denied the request|ValidatingAdmissionPolicy '.*' with binding '.*' denied request",
-    re.DOTALL,
+    r'admission webhook "[^"]*" denied the request|'
+    r"ValidatingAdmissionPolicy '[^']*' with binding '[^']*' denied request"
 )
 _NOT_UNDERSTOOD: Final = frozenset({405, 406, 413, 414, 415, 431})
 _NO_DRY_RUN: Final = "does not support dry run"

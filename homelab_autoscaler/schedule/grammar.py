@@ -58,6 +58,11 @@ _OVERRIDE: Final = re.compile(
     r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,9})?(?:Z|[+-][0-9]{2}:[0-9]{2}))/(on|off)"
 )
 
+_MAX_PARTS: Final = 256
+"""Days, hours or ranges in one list. The CRD does not limit them, and each can become a fault."""
+_MAX_WINDOWS: Final = 64
+"""As in the CRD. A request sent straight to the webhook has not been validated against it."""
+
 _ABBREVIATION: Final = 4
 """Characters of an abbreviation like CEST: what looks alike is another zone."""
 
@@ -166,13 +171,18 @@ def _gaps(schedule: Schedule) -> list[Fault]:
 
 def _calendar(schedule: Schedule, found: list[Fault]) -> Calendar:
     """The schedule without what cannot be read, which is added to `found`."""
+    windows = schedule.windows
+    if len(windows) > _MAX_WINDOWS:
+        fix = f"write at most {_MAX_WINDOWS}"
+        found.append(Fault("spec.schedule.windows", f"{len(windows)} windows", fix, Blocks.SCHEDULE, "are too many"))
+        windows = []
     return Calendar(
         zone=_zone(schedule.timezone, found),
         days=_numbers("spec.schedule.daysOfWeek", schedule.days_of_week, _WEEKDAYS, found),
         hours=_numbers("spec.schedule.hoursOfDay", schedule.hours_of_day, _HOURS, found),
         windows=tuple(
             window
-            for index, entry in enumerate(schedule.windows)
+            for index, entry in enumerate(windows)
             if (window := _window(f"spec.schedule.windows[{index}]", entry, found))
         ),
         exceptions=tuple(
@@ -205,10 +215,15 @@ def _near(name: str) -> str:
 
 def _numbers(field: str, texts: Sequence[str], of: _Numbers, found: list[Fault]) -> frozenset[int]:
     """The union of numbers and ranges; a range may go on past the last number to the first."""
+    parts = sum(text.count(",") + 1 for text in texts)
+    if parts > _MAX_PARTS:
+        fix = f"write at most {_MAX_PARTS}, and use ranges"
+        found.append(Fault(field, f"{parts} values", fix, Blocks.SCHEDULE, "are too many"))
+        return frozenset()
     numbers: set[int] = set()
     for index, text in enumerate(texts):
         for part in text.split(","):
-            ends = [of.read(end.strip()) for end in part.split("-")]
+            ends = [of.read(end.strip()) for end in part.split("-", 2)]
             first, last = ends[0], ends[-1]
             if first is None or last is None or len(ends) > 2:
                 value = part.strip() or text
@@ -231,7 +246,7 @@ def _day(text: str) -> int | None:
 
 def _day_fix(part: str) -> str:
     """Long names and capitals are common: then what was meant is plain."""
-    meant = [end.strip().lower()[:3] for end in part.split("-")]
+    meant = [end.strip().lower()[:3] for end in part.split("-", 2)]
     if len(meant) <= 2 and all(word in DAYS for word in meant):
         return f'write "{"-".join(meant)}"'
     return "write mon, tue, wed, thu, fri, sat or sun, or a range like mon-fri"

@@ -107,8 +107,9 @@ class SlotAdmission:
                 yield FieldCause(path, f"Forbidden: {text}", "FieldValueForbidden")
 
     def _pattern_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
+        known = set(before.spec.kill_if_commands) if before is not None else set()
         for fault in pattern_faults(slot.spec.kill_if_commands):
-            if before is None or fault.value not in before.spec.kill_if_commands:
+            if fault.value not in known:
                 yield FieldCause(fault.field, f"Invalid value: {fault.text}", "FieldValueInvalid")
 
     def _warnings(self, slot: Node) -> Iterable[str]:

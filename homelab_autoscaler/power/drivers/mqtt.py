@@ -201,7 +201,7 @@ def _field(text: str, path: str) -> Any:
         return text
     try:
         found: Any = json.loads(text)
-    except ValueError:
+    except (ValueError, RecursionError):
         return None
     for name in path.split("."):
         found = found.get(name) if isinstance(found, dict) else None

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias, TypeVar
 
 import orjson
 from pydantic import ValidationError
 
-from homelab_api.meta import JsonObject, KubeObject
+from homelab_api.meta import JsonObject, KubeObject, abbreviate
 
 T = TypeVar("T", bound=KubeObject)
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
 _MOST_CAUSES = 100
 """Beyond these they are only counted: to name one takes far more memory than to send it."""
+_MAX_TEXT = 1024
+"""Characters of one field path, message or warning in a response. Each may repeat a value from the request."""
 _REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
 
 
@@ -179,7 +181,9 @@ def read_review(body: bytes) -> AdmissionRequest:
     if not isinstance(review, dict) or review.get("kind") != "AdmissionReview":
         raise MalformedReviewError("the body is no AdmissionReview")
     if review.get("apiVersion") != API_VERSION:
-        raise MalformedReviewError(f'apiVersion "{review.get("apiVersion")}" is not understood: use {API_VERSION}')
+        version = review.get("apiVersion")
+        shown = abbreviate(version) if isinstance(version, str) else ""
+        raise MalformedReviewError(f'apiVersion "{shown}" is not understood: use {API_VERSION}')
     request = review.get("request")
     if not isinstance(request, dict) or not request.get("uid"):
         raise MalformedReviewError("the review has no request with a uid")
@@ -203,6 +207,7 @@ def read_review(body: bytes) -> AdmissionRequest:
 
 def write_review(uid: str, decision: Decision) -> bytes:
     """Encode the answer."""
+    decision = _bounded(decision)
     response: JsonObject = {"uid": uid, "allowed": decision.allowed}
     if decision.warnings:
         response["warnings"] = list(decision.warnings)
@@ -212,6 +217,16 @@ def write_review(uid: str, decision: Decision) -> bytes:
     if not decision.allowed:
         response["status"] = _status(decision)
     return orjson.dumps({"apiVersion": API_VERSION, "kind": "AdmissionReview", "response": response})
+
+
+def _bounded(decision: Decision) -> Decision:
+    """Limit the number and length of causes and warnings."""
+    causes = [
+        FieldCause(abbreviate(cause.path, _MAX_TEXT), abbreviate(cause.message, _MAX_TEXT), cause.reason)
+        for cause in decision.causes[:_MOST_CAUSES]
+    ]
+    warnings = [abbreviate(warning, _MAX_TEXT) for warning in decision.warnings[:_MOST_CAUSES]]
+    return replace(decision, message=abbreviate(decision.message, _MAX_TEXT), causes=causes, warnings=warnings)
 
 
 def _status(decision: Decision) -> JsonObject:

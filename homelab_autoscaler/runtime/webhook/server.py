@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 import structlog
 
+from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
 from homelab_autoscaler.runtime.http import ThreadedServer, parse_address
 from homelab_autoscaler.runtime.http.intake import BoundedHandler
 from homelab_autoscaler.runtime.http.ration import Ration
@@ -148,7 +149,8 @@ class WebhookServer:
             request = read_review(body)
         except MalformedReviewError as error:
             return 400, f"{error}\n".encode()
-        log = _log.bind(webhook=path, operation=request.operation, object=f"{request.namespace}/{request.name}")
+        about = abbreviate(f"{request.namespace}/{request.name}", _LOGGED)
+        log = _log.bind(webhook=path, operation=abbreviate(str(request.operation)), object=about)
         try:
             decision = handler(request)
         except UnreadableObjectError as error:
@@ -162,7 +164,7 @@ class WebhookServer:
             failed = Decision(allowed=False, message="the webhook handler failed; see the manager's log", code=500)
             return 500, write_review(request.uid, failed)
         if not decision.allowed:
-            log.info("denied", user=request.user, message=decision.text[:_LOGGED])
+            log.info("denied", user=abbreviate(str(request.user), _LOGGED), message=decision.text[:_LOGGED])
         return 200, write_review(request.uid, decision)
 
 
@@ -172,7 +174,7 @@ def _handler_for(owner: WebhookServer) -> type[BoundedHandler]:
 
         def do_POST(self) -> None:  # noqa: N802 - as http.server calls it
             length = self.headers.get("Content-Length", "")
-            if not length.isdigit():
+            if not (length.isdecimal() and len(length) <= MAX_SCALAR_LENGTH):
                 self._send(411, b"Content-Length is needed\n")
                 return
             if int(length) > bulk.BODY_LIMIT:

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.core import Taint
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, NodeTaint
+from homelab_autoscaler.claim import annotated
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -85,7 +86,7 @@ def _judge(taint: Taint, written: NodeTaint | None, asked: NodeTaint | None) -> 
 def recorded(node: CoreNode) -> tuple[NodeTaint, ...]:
     """The taints that are ours by the node's own record; none if that cannot be read."""
     try:
-        entries = json.loads(node.metadata.annotations.get(ANNOTATION_APPLIED_TAINTS, "[]"))
+        entries = annotated.parse_json(node.metadata.annotations.get(ANNOTATION_APPLIED_TAINTS, "[]"))
         return tuple(NodeTaint.model_validate(entry) for entry in entries)
     except (TypeError, ValueError):
         return ()

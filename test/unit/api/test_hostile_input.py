@@ -1,0 +1,160 @@
+"""Parsers of outside input reject oversized and extreme values with a short message.
+
+No test measures time. A parser that is not linear on these sizes runs into pytest's timeout.
+"""
+
+import json
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
+from homelab_api.meta import parse_duration
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler import zones
+from homelab_autoscaler.claim import annotated
+from homelab_autoscaler.claim.owner_request import last_handled
+from homelab_autoscaler.claim.rehearsal import Rehearsal
+from homelab_autoscaler.claim.slot_debt import SlotDebt
+from homelab_autoscaler.claim.standstill import Freeze, StoodStill
+from homelab_autoscaler.install.pool import pool_of
+from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
+from homelab_autoscaler.lifecycle.probes import Probed
+from homelab_autoscaler.lifecycle.which_machine import recorded as recorded_identity
+from homelab_autoscaler.pod_policy import PodPolicy
+from homelab_autoscaler.power.digest import digest_answer
+from homelab_autoscaler.power.order import PowerOrder
+from homelab_autoscaler.provider.template import quantity
+from homelab_autoscaler.runtime import errors
+from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
+from homelab_autoscaler.schedule.backend.node_taints import recorded as recorded_taints
+from homelab_autoscaler.schedule.grammar import faults
+from homelab_autoscaler.webhook.claims import ClaimAdmission
+from homelab_autoscaler.webhook.machines import ScheduledMachineAdmission
+from homelab_autoscaler.webhook.slots import GroupAdmission, SlotAdmission
+
+SIZE = 200_000
+HOSTILE = {
+    "digits": "1" * SIZE,
+    "digits and a unit": "0" * SIZE + "1m",
+    "many parts": "1s" * SIZE,
+    "commas": "," * SIZE,
+    "dashes": "a-" * SIZE,
+    "nested lists": "[" * SIZE,
+    "nested below the recursion limit": '{"nodeUid":' + "[" * 900 + "]" * 900 + "}",
+    "huge exponent": "1e999999999",
+    "exponent beyond Decimal": "1e" + "9" * 25,
+    "fractional exponent": "1e1.5",
+}
+hostile = pytest.mark.parametrize("text", HOSTILE.values(), ids=HOSTILE)
+
+
+@hostile
+@pytest.mark.parametrize("parse", [parse_duration, quantity, zones.zone, PowerOrder.read])
+def test_parser_rejects_hostile_text_with_short_message(parse, text):
+    with pytest.raises(ValueError, match=r"(?s)\A.{1,400}\Z"):
+        parse(text)
+
+
+@hostile
+def test_hostile_annotation_is_treated_as_unreadable(make, text):
+    def annotated_with(obj, value):
+        keys = [key for name, key in vars(names).items() if name.startswith("ANNOTATION_") and isinstance(key, str)]
+        annotations = dict.fromkeys([*keys, ANNOTATION_APPLIED_TAINTS], value)
+        return obj.model_copy(update={"metadata": obj.metadata.model_copy(update={"annotations": annotations})})
+
+    readers = [
+        (make.slot(), (last_handled, Rehearsal.read, SlotDebt.read, ShutdownLedger.read, Probed.read)),
+        (make.slot(), (recorded_identity,)),
+        (make.group(), (Freeze.read,)),
+        (make.claim(), (StoodStill.read,)),
+        (CoreNode.from_json({"metadata": {"name": "n"}}), (recorded_taints,)),
+    ]
+    for obj, functions in readers:
+        for read in functions:
+            assert read(annotated_with(obj, text)) == read(annotated_with(obj, "?")), read
+    for read in (annotated.instant, annotated.seconds, annotated.duration, annotated.count):
+        assert read(text) is None, read
+
+
+@hostile
+def test_hostile_quantity_from_a_kubelet_counts_as_zero(text):
+    node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"allocatable": {"cpu": text}}})
+    group, _ = pool_of([node], [], frozenset(), "pool", "lab", "redfish").objects
+    assert group["spec"]["template"]["capacity"]["cpu"] == "0"
+
+
+def review(handler, body):
+    """Return the encoded response to the creation of `body`."""
+    request = {"uid": "1", "operation": "CREATE", "namespace": "lab", "object": body}
+    encoded = json.dumps({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
+    try:
+        decision = handler(read_review(encoded.encode()))
+    except UnreadableObjectError as error:
+        decision = deny(str(error), *error.causes)
+    return write_review("1", decision)
+
+
+def nothing(*_):
+    return ()
+
+
+def missing(*_):
+    return None
+
+
+SCHEDULE = {"daysOfWeek": ["mon"], "hoursOfDay": ["9"]}
+SLOT = {"kubernetesNodeName": "n", "shutdownPodSpec": {"image": "power"}}
+FIELDS = {
+    "drainTimeout": (NodeClaim, lambda text: {"drainTimeout": text}),
+    "expiresAt": (NodeClaim, lambda text: {"expiresAt": f"{text}T"}),
+    "slotRef": (NodeClaim, lambda text: {"slotRef": {"name": text}}),
+    "drain.timeout": (Group, lambda text: {"drain": {"timeout": text}}),
+    "image": (
+        Node,
+        lambda text: {**SLOT, "startupPodSpec": {"image": text}},
+    ),
+    "daysOfWeek": (ScheduledMachine, lambda text: {"schedule": {**SCHEDULE, "daysOfWeek": [text]}}),
+    "hoursOfDay": (ScheduledMachine, lambda text: {"schedule": {**SCHEDULE, "hoursOfDay": [text]}}),
+    "timezone": (ScheduledMachine, lambda text: {"schedule": {**SCHEDULE, "timezone": text}}),
+    "nodeDrainTimeout": (ScheduledMachine, lambda text: {"schedule": SCHEDULE, "nodeDrainTimeout": text}),
+}
+
+
+@pytest.mark.parametrize("text", ["digits", "commas", "dashes", "huge exponent"])
+@pytest.mark.parametrize("field", FIELDS)
+def test_webhook_denies_hostile_field_with_short_response(make, field, text):
+    kind, spec = FIELDS[field]
+    handler = {
+        NodeClaim: ClaimAdmission(missing, nothing, missing, "manager", lambda: make.at(0)),
+        Group: GroupAdmission(nothing),
+        Node: SlotAdmission(missing, nothing, nothing, PodPolicy(images=("power",)), missing),
+        ScheduledMachine: ScheduledMachineAdmission(missing, nothing, "manager"),
+    }[kind]
+    base = {"slotRef": {"name": "m"}, "group": "pool", "call": "Manual"}
+    response = review(handler, {"metadata": {"name": "x", "namespace": "lab"}, "spec": base | spec(HOSTILE[text])})
+    status = json.loads(response)["response"]["status"]
+    assert any(field in cause["field"] for cause in status["details"]["causes"])
+    assert len(response) < 10_000
+
+
+def test_webhook_response_lists_a_limited_number_of_causes():
+    spec = {"slotRef": {"name": "m"}, "schedule": SCHEDULE, "killIfCommands": [" "] * 5_000}
+    response = review(ScheduledMachineAdmission(missing, nothing, "manager"), {"metadata": {"name": "x"}, "spec": spec})
+    assert len(response) < 50_000
+
+
+def test_schedule_with_too_many_windows_is_one_fault():
+    schedule = {"windows": [{"days": ["," * 200], "from": "09:00", "to": "10:00"}] * 1_000}
+    machine = ScheduledMachine.from_json({"metadata": {}, "spec": {"slotRef": {"name": "m"}, "schedule": schedule}})
+    assert [fault.field for fault in faults(machine.spec)] == ["spec.schedule.windows"]
+
+
+def test_api_error_that_repeats_a_denial_prefix_is_not_a_denial():
+    message = "ValidatingAdmissionPolicy 'a' with binding '" * 20_000
+    assert errors._kind_of(409, "Conflict", {}, message) is errors.ConflictError
+
+
+def test_oversized_digest_challenge_is_ignored():
+    assert digest_answer(f"Digest {'a' * SIZE}, nonce=1", "MD5", "GET", "/", ("user", "password")) is None
