@@ -53,7 +53,7 @@ class CacheSyncError(Exception):
 
 
 class Engine:
-    """One controller's machinery. Made by ControllerBuilder, run by the manager.
+    """One controller's machinery. The manager creates it from a ControllerSpec and runs it.
 
     Args:
         name: unique in the process; label of logs and metrics.

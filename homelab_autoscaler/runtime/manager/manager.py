@@ -9,7 +9,7 @@ import structlog
 
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import NO_RETRY, Client, TokenBucket, Transport
-from homelab_autoscaler.runtime.controller import CacheSyncError, Engine, record_writes
+from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, Engine, record_writes
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http import HttpServer, health_route, metrics_route
 from homelab_autoscaler.runtime.leaderelection import (
@@ -26,7 +26,10 @@ from homelab_autoscaler.runtime.server_clock import ServerClock
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
+    from homelab_autoscaler.runtime.controller import Controller
+    from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.runtime.manager.options import ManagerOptions, Runnable
+    from homelab_autoscaler.runtime.reconcile import Reconciler
     from homelab_autoscaler.runtime.stop import StopSignal
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.manager")
@@ -139,14 +142,41 @@ class Manager:
 
         Raises:
             GroupStopped: the manager is stopping.
+        """
+        (self._leaders if needs_leader else self._others).add(runnable)
+
+    def add_controller(self, spec: ControllerSpec, reconciler: Reconciler) -> Controller:
+        """Create a controller, register its informers and run it with the manager.
+
+        Raises:
+            GroupStopped: the manager is stopping.
             ValueError: a controller of that name was added before.
         """
-        if isinstance(runnable, Engine):
-            with self._lock:
-                if runnable.name in self._controllers:
-                    raise ValueError(f'a controller named "{runnable.name}" exists already: metrics need unique names')
-                self._controllers[runnable.name] = runnable
-        (self._leaders if needs_leader else self._others).add(runnable)
+        gated = self.options.read_your_writes if spec.read_your_writes is None else spec.read_your_writes
+        engine = Engine(
+            spec.name,
+            reconciler,
+            self.clock,
+            self.cache,
+            self.metrics,
+            kind=spec.kind.resource.kind if spec.kind else "",
+            workers=spec.workers,
+            reconcile_timeout=spec.reconcile_timeout,
+            rate_limiter=spec.rate_limiter,
+            sync_timeout=self.options.cache_sync_timeout,
+            gate=ConsistencyGate(self.cache, spec.kind) if gated else None,
+        )
+        for watch in spec.watches:
+            informer = self.cache.informer(watch.kind, namespace=watch.namespace)
+            engine.watch(informer, watch.mapper, watch.predicate, spec.resync_period, quick=watch.quick)
+        for channel, mapper, predicate in spec.channels:
+            engine.listen(channel, mapper, predicate)
+        with self._lock:
+            if spec.name in self._controllers:
+                raise ValueError(f'a controller named "{spec.name}" exists already: metrics need unique names')
+            self._controllers[spec.name] = engine
+        self.add(engine, needs_leader=spec.needs_leader)
+        return engine
 
     def add_webhook(self, runnable: Runnable) -> None:
         """Run a webhook server: it starts before the caches and stops after them."""

@@ -6,6 +6,7 @@ import sys
 import traceback
 from datetime import timedelta
 from functools import cache
+from types import SimpleNamespace
 
 from homelab_api import conditions
 from homelab_api.meta import KubeObject
@@ -94,23 +95,13 @@ class _Manager:
         self.cache = StageCache(stage)
         self.recorder = _Silent()
         self.leadership = StageLeadership(stage)
+        self.reconcilers = {}
 
-
-class _Builder:
-    """In place of the ControllerBuilder: keeps the reconciler, connects nothing."""
-
-    made: dict = {}  # noqa: RUF012 - filled by one assembly, read right after it
-
-    def __init__(self, manager, name):
-        self._name = name
-
-    def complete(self, reconciler):
-        reconciler = getattr(reconciler, "inner", reconciler)  # One slot makes no rush.
-        self.made[self._name] = getattr(reconciler, "_inner", reconciler)
-        return self
-
-    def __getattr__(self, verb):
-        return lambda *args, **kwargs: self
+    def add_controller(self, spec, reconciler):
+        """Keep the reconciler without its wrappers. The search decides when it runs, so watches are ignored."""
+        reconciler = getattr(reconciler, "inner", reconciler)
+        self.reconcilers[spec.name] = getattr(reconciler, "_inner", reconciler)
+        return SimpleNamespace(enqueue=lambda request: None)
 
 
 def _remember(patch):
@@ -208,7 +199,6 @@ class Product:
         patch.setattr(JobPods, "hindrance", lambda pods, job, now: ("", None))
         patch.setattr(Reporter, "_write", _visible(Reporter._write))
         patch.setattr(conditions, "readable", lambda text, limit=0: "")
-        patch.setattr(assemble, "ControllerBuilder", _Builder)
         patch.setattr(create, "claim_name_of", _claim_name)
         self.stage = Stage()
         hours.play(patch, self.stage)
@@ -217,16 +207,16 @@ class Product:
         patch.setattr(Ejection, "_late", lambda ejection, uid: self.stage.late())
         manager = _Manager(self.stage)
         assemble.assemble(manager, SETTINGS, assemble.AssemblyOptions())
-        self._slot = _Builder.made["slot"]
-        self._claim = _Builder.made["claim"]
-        self._schedule = _Builder.made["schedule"]
-        self._reclaim = _Builder.made["reclaim"]
-        self._request = _Builder.made["owner-request"]
+        self._slot = manager.reconcilers["slot"]
+        self._claim = manager.reconcilers["claim"]
+        self._schedule = manager.reconcilers["schedule"]
+        self._reclaim = manager.reconcilers["reclaim"]
+        self._request = manager.reconcilers["owner-request"]
         self._pulse = self._slot._scopes._pulse
         reversal = self._slot._reversal
         self._lost = (reversal._going, reversal._pods._seen, reversal._unasked._claims)
         self._slot._started_at = NOW - timedelta(seconds=TICK * OLDEST)
-        operations = _Builder.made["operation"]
+        operations = manager.reconcilers["operation"]
         self._monitor = operations._monitor
         operations.ensure = self._ensure_monitor
         self.surprises = {}

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass, field
+from functools import partial
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import assemble
+from homelab_autoscaler.controllers.assemble import assemble
 from homelab_autoscaler.lifecycle.lock import LockRefusedError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, Request
 from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
-from homelab_autoscaler.runtime.handler import enqueue_mapped, enqueue_self
 from homelab_autoscaler.runtime.predicate import all_of
 from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.controllers.assemble import AssemblyOptions
-    from homelab_autoscaler.runtime.predicate import Predicate
+    from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.settings import Settings
     from kube_sandbox.apiserver.store import Store
 
@@ -143,35 +144,6 @@ class Mirrors:
         return self.of[kind]
 
 
-class _Builder:
-    """In place of the ControllerBuilder: connects the reconciler to the operator's loop."""
-
-    def __init__(self, operator: Operator, name: str) -> None:
-        self._operator = operator
-        self._name = name
-        self._watches: list[Any] = []
-
-    def for_(self, kind: type[KubeObject], predicate: Predicate = _ANY, **_: Any) -> _Builder:
-        self._watches.append((kind, enqueue_self, predicate))
-        return self
-
-    def watches(self, kind: type[KubeObject], mapper: Any, predicate: Predicate = _ANY, **_: Any) -> _Builder:
-        self._watches.append((kind, enqueue_mapped(mapper), predicate))
-        return self
-
-    def with_options(self, **_: Any) -> _Builder:
-        return self
-
-    def complete(self, reconciler: Any) -> _Builder:
-        self._operator.reconcilers[self._name] = reconciler
-        for kind, handler, predicate in self._watches:
-            self._operator.handlers[kind].append((self._name, handler, predicate))
-        return self
-
-    def enqueue(self, request: Request) -> None:
-        self._operator.enqueue(self._name, request)
-
-
 class Operator:
     """One life of the operator.
 
@@ -207,12 +179,14 @@ class Operator:
         self._timers: dict[tuple[str, Request], float] = {}
         self._failures: dict[tuple[str, Request], int] = {}
         self._hurried: dict[tuple[str, Request], int] = {}
-        original = assemble.ControllerBuilder
-        assemble.ControllerBuilder = _Builder  # type: ignore[assignment,misc]
-        try:
-            assemble.assemble(self, settings, options)  # type: ignore[arg-type]
-        finally:
-            assemble.ControllerBuilder = original  # type: ignore[misc]
+        assemble(self, settings, options)  # type: ignore[arg-type]
+
+    def add_controller(self, spec: ControllerSpec, reconciler: Any) -> SimpleNamespace:
+        """Implement `Manager.add_controller`: run the reconciler from this loop instead of from worker threads."""
+        self.reconcilers[spec.name] = reconciler
+        for watch in spec.watches:
+            self.handlers[watch.kind].append((spec.name, watch.mapper, watch.predicate or _ANY))
+        return SimpleNamespace(enqueue=partial(self.enqueue, spec.name))
 
     def enqueue(self, controller: str, request: Request) -> None:
         """Ask for a pass of a controller."""
