@@ -24,6 +24,7 @@ def claimed(stand, wait_until):
     wait_until(lambda: not stand.get("nodeclaims"))
 
 
+@pytest.mark.requirement("STATE-77")
 def test_tables_describe_and_events_tell_the_story_of_a_claim(stand, claimed, wait_until):
     def its_events_are_written():
         reasons = {event["reason"] for event in stand.get("events") if event["involvedObject"]["name"] == claimed}
@@ -148,6 +149,7 @@ def test_a_restart_in_the_middle_of_a_boot_loses_nothing(stand, wait_until):
     wait_until(lambda: not stand.get("nodeclaims"))
 
 
+@pytest.mark.requirement("FIELD-138")
 def test_nothing_is_written_in_five_idle_minutes(stand, wait_until):
     """Five minutes of the model's time, which is how often a slot is looked at though nothing happened."""
     wait_until(lambda: set(stand.phases().values()) == {"off"} and not stand.get("nodeclaims"))

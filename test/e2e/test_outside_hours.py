@@ -9,6 +9,7 @@ import pytest
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
+@pytest.mark.requirement("SCHEDULE-21")
 def test_a_machine_is_to_be_had_outside_its_hours_by_who_says_so(sandbox_alone):
     stand = sandbox_alone
     stand.declare_pool(machines=1)

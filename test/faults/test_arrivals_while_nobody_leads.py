@@ -101,6 +101,7 @@ def life(at, *, before, opened):
     return True
 
 
+@pytest.mark.requirement("FIELD-150")
 @pytest.mark.parametrize("opened", [False, True], ids=["cordoned", "uncordoned"])
 @pytest.mark.parametrize("before", [True, False], ids=["before a write", "after a write"])
 @pytest.mark.matrix

@@ -60,6 +60,7 @@ def claim_each(cluster, names=NAMES, apart=2):
     return claims
 
 
+@pytest.mark.requirement("CLAIM-172")
 @pytest.mark.parametrize("limit", [1, 2, 4])
 def test_no_more_machines_of_a_breaker_boot_at_once_than_may_and_the_oldest_claim_goes_first(cluster, limit):
     machines(cluster, limit)
@@ -68,6 +69,7 @@ def test_no_more_machines_of_a_breaker_boot_at_once_than_may_and_the_oldest_clai
     assert cluster.seconds < 70 * 4 / limit + 20  # Nobody waits for longer than for a free place.
 
 
+@pytest.mark.requirement("CLAIM-172")
 def test_a_breaker_is_one_for_machines_of_different_pools(cluster):
     cluster.group("other")
     machines(cluster, names=("a", "b"))
@@ -75,6 +77,7 @@ def test_a_breaker_is_one_for_machines_of_different_pools(cluster):
     serve(cluster, claim_each(cluster), 1)
 
 
+@pytest.mark.requirement("CLAIM-174")
 def test_who_waits_says_for_what_and_does_not_when_it_goes_on(cluster):
     machines(cluster, names=("a", "b"))
     _, second = claim_each(cluster, ("a", "b"))
@@ -92,6 +95,7 @@ def waits(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.WAITING)
 
 
+@pytest.mark.requirement("CLAIM-174")
 def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_deadline(cluster):
     machines(cluster)
     for name in NAMES:
@@ -102,6 +106,7 @@ def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_
     assert not cluster.reasons("ClaimFailed")
 
 
+@pytest.mark.requirement("CLAIM-176")
 def test_a_boot_that_never_ends_holds_the_others_up_until_its_own_deadline(cluster):
     machines(cluster, names=("a", "b"))
     cluster.behave("a", boot_seconds=100000.0)
@@ -113,6 +118,7 @@ def test_a_boot_that_never_ends_holds_the_others_up_until_its_own_deadline(clust
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
 
 
+@pytest.mark.requirement("CLAIM-176")
 def test_an_old_claim_that_something_else_holds_up_holds_nobody_up(cluster):
     """Without a deadline it would be for ever."""
     machines(cluster, names=("a", "b"))
@@ -126,6 +132,7 @@ def test_an_old_claim_that_something_else_holds_up_holds_nobody_up(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
 
 
+@pytest.mark.requirement("CLAIM-176")
 def test_a_claim_that_is_withdrawn_while_it_waits_leaves_its_turn_to_the_next(cluster):
     machines(cluster, names=("a", "b", "c"))
     first, second, third = claim_each(cluster, ("a", "b", "c"))
@@ -135,6 +142,7 @@ def test_a_claim_that_is_withdrawn_while_it_waits_leaves_its_turn_to_the_next(cl
     assert cluster.commands("b") == []
 
 
+@pytest.mark.requirement("CLAIM-178")
 def test_of_different_limits_the_smallest_counts_and_each_slot_says_so(cluster):
     machines(cluster, 3, names=("a", "b"))
     machines(cluster, 1, names=("c",))
@@ -174,6 +182,7 @@ class OtherManager:
                 raise Died
 
 
+@pytest.mark.requirement("CLAIM-175")
 @pytest.mark.parametrize("dies_at", range(7))
 def test_a_boot_that_another_manager_began_unseen_is_found_before_the_command_leaves(cluster, dies_at):
     machines(cluster, names=("a", "b"))
@@ -190,6 +199,7 @@ def test_a_boot_that_another_manager_began_unseen_is_found_before_the_command_le
     assert (cluster.commands("a"), cluster.commands("b")) == ([], ["on"])
 
 
+@pytest.mark.requirement("CLAIM-173")
 def test_machines_of_a_pool_are_asked_as_far_apart_as_was_set(cluster):
     cluster.group(bootSpacing="45s")
     for name in NAMES:
@@ -203,6 +213,7 @@ def test_machines_of_a_pool_are_asked_as_far_apart_as_was_set(cluster):
     assert all(45 <= (later - sooner).total_seconds() <= 50 for sooner, later in pairwise(begun))
 
 
+@pytest.mark.requirement("CLAIM-177")
 @pytest.mark.parametrize("seconds", [10, 70])
 def test_a_restart_changes_neither_order_nor_number(cluster, seconds):
     machines(cluster)

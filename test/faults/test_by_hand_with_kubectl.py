@@ -22,6 +22,7 @@ def documented_patch():
     return found.group(1)
 
 
+@pytest.mark.requirement("CLAIM-139", "STATE-140", "FAULT-84")
 def test_the_documented_patch_starts_the_spent_shutdowns_anew_while_their_jobs_are_still_there(scene_of, quick):
     """The pause would last long. The finished Jobs of the spent attempts neither stop nor stand for a new one."""
     scene = scene_of(settings=quick(off_settle=2, shutdown_pause=600), power_off=Firmware.REFUSE)

@@ -16,6 +16,7 @@ def reads(cluster):
     return counted
 
 
+@pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("behind", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
 def test_a_claim_that_became_ready_unseen_is_not_asked_for_without_a_pause(cluster, behind):
     cluster.machine()
@@ -32,6 +33,7 @@ def test_a_claim_that_became_ready_unseen_is_not_asked_for_without_a_pause(clust
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("behind", [(CoreNode,), (Job,), (CoreNode, Job)], ids=["nodes", "Jobs", "nodes and Jobs"])
 def test_a_shutdown_that_is_not_seen_is_sent_once_and_not_looked_for_without_a_pause(cluster, behind):
     cluster.machine()

@@ -27,6 +27,7 @@ def spec_of(cluster, claim):
 # --- times ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-118")
 def test_a_claim_by_hand_gets_no_time_of_asking_and_no_deadline_that_its_author_did_not_write(cluster):
     cluster.machine()
     cluster.run(1)
@@ -39,6 +40,7 @@ def test_a_claim_by_hand_gets_no_time_of_asking_and_no_deadline_that_its_author_
     assert cluster.fresh(claim).status.attempt == 1
 
 
+@pytest.mark.requirement("CLAIM-80", "CLAIM-117")
 def test_a_claim_whose_boot_never_begins_ends_at_its_deadline_and_leaves_the_slot_free(cluster):
     cluster.machine()
     cluster.run(1)
@@ -58,6 +60,7 @@ def test_a_claim_whose_boot_never_begins_ends_at_its_deadline_and_leaves_the_slo
     assert cluster.fresh(again).status.attempt == 1, "no boot failed: none was tried"
 
 
+@pytest.mark.requirement("CLAIM-119")
 def test_what_is_said_of_a_missing_deadline_is_taken_back_when_there_is_one_or_no_boot_to_limit(cluster):
     cluster.machine("a")
     cluster.machine()
@@ -78,6 +81,7 @@ def test_what_is_said_of_a_missing_deadline_is_taken_back_when_there_is_one_or_n
     assert cluster.fresh(ready).condition("NoDeadline").reason == "BootOver"
 
 
+@pytest.mark.requirement("CLAIM-108")
 def test_a_change_of_what_may_change_in_a_claim_is_seen_and_the_status_says_so(cluster):
     cluster.machine(boot_seconds=10)
     claim = cluster.ready()
@@ -91,6 +95,7 @@ def test_a_change_of_what_may_change_in_a_claim_is_seen_and_the_status_says_so(c
     assert cluster.slot().status.observed_generation == cluster.slot().metadata.generation == 2
 
 
+@pytest.mark.requirement("CLAIM-85")
 def test_a_boot_that_nothing_else_limits_is_ended_as_stuck(cluster):
     """No deadline, its Job taken away before it sent anything, and a node that never comes."""
     cluster.machine()
@@ -109,6 +114,7 @@ def test_a_boot_that_nothing_else_limits_is_ended_as_stuck(cluster):
     assert cluster.slot().status.last_claim.attempt == 1
 
 
+@pytest.mark.requirement("CLAIM-87")
 def test_the_grace_of_a_ready_machine_that_went_off_is_one_boot_window_of_its_own_claim(cluster):
     cluster.machine()
     claim = cluster.ready(max_node_provision_time=timedelta(minutes=25))
@@ -123,6 +129,7 @@ def test_the_grace_of_a_ready_machine_that_went_off_is_one_boot_window_of_its_ow
 # --- a machine that is on already -----------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_a_claim_for_a_machine_that_is_on_waits_one_lock_window_and_then_commits_before_it_is_ready(cluster):
     """A power-off that nobody sees any more may be under way."""
     cluster.machine(on=True, boot_seconds=10)
@@ -148,6 +155,7 @@ def finalized(write):
     return names.FINALIZER_MACHINE in write.after["metadata"].get("finalizers", [])
 
 
+@pytest.mark.requirement("CLAIM-44")
 def test_the_managers_own_adoption_does_not_wait(cluster):
     cluster.group(adoptRunningMachines=True)
     cluster.machine(on=True, boot_seconds=10)
@@ -158,6 +166,7 @@ def test_the_managers_own_adoption_does_not_wait(cluster):
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.requirement("CLAIM-72")
 @pytest.mark.parametrize("latest", ["slot", "group", "operator"])
 def test_a_machine_of_a_slot_that_was_never_used_stays_on_for_a_minute_from_the_latest_of_three(cluster, latest):
     cluster.machine(on=True, boot_seconds=10, group="late" if latest == "group" else "pool", declare=latest != "slot")
@@ -184,6 +193,7 @@ def test_a_machine_of_a_slot_that_was_never_used_stays_on_for_a_minute_from_the_
 # --- without a slot -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-86")
 def test_a_claim_for_a_slot_that_is_not_there_fails_and_says_what_to_do(cluster):
     claim = cluster.claim_by_hand("lost", "nowhere")
     cluster.run(5)
@@ -192,6 +202,7 @@ def test_a_claim_for_a_slot_that_is_not_there_fails_and_says_what_to_do(cluster)
     assert '"nowhere" is no slot in namespace "lab"' in found.status.message
 
 
+@pytest.mark.requirement("CLAIM-168")
 def test_a_committed_claim_whose_slot_is_gone_waits_for_a_human_and_goes_when_given_up(cluster):
     cluster.machine()
     claim = cluster.ready(ttl_seconds_after_finished=120)
@@ -215,6 +226,7 @@ def test_a_committed_claim_whose_slot_is_gone_waits_for_a_human_and_goes_when_gi
     cluster.until("collected", lambda: cluster.phase(claim) == "gone", within=300)
 
 
+@pytest.mark.requirement("CLAIM-124", "STATE-27")
 def test_an_ended_claim_without_a_slot_that_something_else_keeps_costs_no_passes(cluster):
     body = cluster.claim_by_hand("lost", "nowhere", ttlSecondsAfterFinished=120)
     keep = MergePatch({"metadata": {"finalizers": ["example.org/keep"]}})
@@ -226,6 +238,7 @@ def test_an_ended_claim_without_a_slot_that_something_else_keeps_costs_no_passes
     assert cluster.operator.passes["claim"] - passes < 5
 
 
+@pytest.mark.requirement("CLAIM-234")
 def test_a_paused_slot_is_offered_to_nobody_and_goes_on_as_it_was(cluster):
     cluster.machine("serves", slot={"paused": True}, boot_seconds=10)
     cluster.machine("rests", slot={"paused": True}, boot_seconds=10)

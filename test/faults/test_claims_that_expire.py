@@ -40,6 +40,7 @@ def ends_well(cluster, commands, reason="Expired"):
     assert not cluster.reasons("ClaimFailed")
 
 
+@pytest.mark.requirement("CLAIM-90")
 def test_when_its_time_is_over_a_machine_is_drained_and_switched_off(cluster):
     cluster.machine()
     claim = for_a_while(cluster)
@@ -54,6 +55,7 @@ def test_when_its_time_is_over_a_machine_is_drained_and_switched_off(cluster):
     ends_well(cluster, ["on", "off"])
 
 
+@pytest.mark.requirement("CLAIM-90")
 def test_a_boot_whose_time_ends_in_the_middle_of_it_is_reversed_and_no_failure(cluster):
     cluster.machine()
     claim = for_a_while(cluster, 30)
@@ -61,6 +63,7 @@ def test_a_boot_whose_time_ends_in_the_middle_of_it_is_reversed_and_no_failure(c
     ends_well(cluster, ["on", "off"])
 
 
+@pytest.mark.requirement("CLAIM-90")
 def test_a_claim_whose_boot_had_not_begun_ends_and_its_machine_is_never_asked(cluster):
     cluster.machine()
     cluster.run(1)
@@ -73,6 +76,7 @@ def test_a_claim_whose_boot_had_not_begun_ends_and_its_machine_is_never_asked(cl
     ends_well(cluster, [])
 
 
+@pytest.mark.requirement("CLAIM-91")
 @pytest.mark.parametrize("away", [WANTED, 3 * WANTED])
 def test_a_manager_that_was_away_at_the_instant_ends_the_claim_when_it_is_back(cluster, away):
     cluster.machine()
@@ -97,6 +101,7 @@ def test_a_claim_that_was_withdrawn_before_keeps_its_reason_when_its_time_ends_i
     ends_well(cluster, ["on", "off"], "DeletedByHand")
 
 
+@pytest.mark.requirement("CLAIM-92")
 @pytest.mark.parametrize("longer", [2 * WANTED, None])
 def test_an_end_that_is_moved_counts_as_if_it_had_always_been_there(cluster, longer):
     cluster.machine()
@@ -118,6 +123,7 @@ def deletes_claim(method, target, body):
     return method == "DELETE" and "/nodeclaims/" in target
 
 
+@pytest.mark.requirement("CLAIM-92")
 def test_more_time_that_is_given_in_the_last_instant_is_given(cluster):
     cluster.machine()
     claim = for_a_while(cluster)
@@ -134,6 +140,7 @@ def makes_job(method, target, body):
     return method == "POST" and target.partition("?")[0].endswith("/jobs")
 
 
+@pytest.mark.requirement("CLAIM-90")
 def test_a_machine_is_not_asked_to_start_for_a_claim_whose_time_ended_before_the_release(cluster):
     cluster.machine()
     cluster.run(1)
@@ -146,6 +153,7 @@ def test_a_machine_is_not_asked_to_start_for_a_claim_whose_time_ended_before_the
     assert cluster.slot().status.last_claim.reason == "Expired"
 
 
+@pytest.mark.requirement("CLAIM-93")
 def test_a_schedule_goes_on_with_a_machine_that_somebody_had_until_then(cluster):
     cluster.machine()
     claim = for_a_while(cluster)  # Until 09:10; the window is open from 09:05 to 09:20.
@@ -196,6 +204,7 @@ def play(at, *, after):
         return writes
 
 
+@pytest.mark.requirement("CLAIM-91")
 def test_a_manager_killed_at_any_write_of_the_end_changes_nothing():
     writes = play(0, after=False)
     assert writes >= 10

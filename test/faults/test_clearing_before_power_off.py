@@ -58,6 +58,7 @@ def ends_well(cluster, claim):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("FAULT-81", "FIELD-150", "FIELD-184")
 @pytest.mark.parametrize("opened", ["still cordoned", "uncordoned", "uncordoned and untainted"])
 @pytest.mark.parametrize("killed", [True, False])
 def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_command(cluster, killed, opened):
@@ -87,6 +88,7 @@ def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_com
         assert any(("not cordoned" if "untainted" in opened else "lab/late") in message for message in said)
 
 
+@pytest.mark.requirement("FAULT-81")
 def test_a_job_that_went_back_to_the_drain_is_not_counted_as_an_attempt(cluster):
     claim = withdrawn(cluster)
     strike = Strike(cluster, makes_shutdown_job, does=lambda: (cluster.pod("late"), no_evictions(cluster)))
@@ -210,6 +212,7 @@ def test_a_node_of_another_uid_between_job_and_release_is_drained_as_well(cluste
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-151")
 def test_somebody_elses_uncordon_during_a_drain_is_an_event_and_the_cordon_is_set_again(cluster):
     claim = withdrawn(cluster)
     cluster.pod("app")
@@ -224,6 +227,7 @@ def test_somebody_elses_uncordon_during_a_drain_is_an_event_and_the_cordon_is_se
     ends_well(cluster, claim)
 
 
+@pytest.mark.requirement("FIELD-151")
 def test_hands_that_lift_every_mark_of_a_drain_time_and_again_do_not_move_its_limit(cluster):
     claim = withdrawn(cluster, drain={"timeout": "3m", "force": True})
     cluster.pod("app")
@@ -237,6 +241,7 @@ def test_hands_that_lift_every_mark_of_a_drain_time_and_again_do_not_move_its_li
     ends_well(cluster, claim)
 
 
+@pytest.mark.requirement("FAULT-82")
 def test_restarts_do_not_move_the_limit_of_a_drain_whose_cordon_is_refused(cluster):
     fault = Fault(kind="error", code=403, verb="patch", resource="/nodes", user=MANAGER, message="nodes are frozen")
     cluster.machine()
@@ -256,6 +261,7 @@ def test_restarts_do_not_move_the_limit_of_a_drain_whose_cordon_is_refused(clust
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 @pytest.mark.parametrize("force", [True, False])
 def test_a_cordon_that_is_refused_is_a_reason_then_a_wait_then_as_past_the_limit(cluster, code, force):
@@ -320,6 +326,7 @@ def test_a_node_that_became_protected_between_job_and_release_is_not_switched_of
     cluster.until("off", lambda: "off" in cluster.commands(), within=120)
 
 
+@pytest.mark.requirement("FIELD-156")
 def test_a_machine_whose_node_the_cache_has_not_seen_is_drained_by_what_the_api_server_shows(cluster):
     cluster.machine()
     cluster.operator.held.add(CoreNode)

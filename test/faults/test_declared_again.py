@@ -23,6 +23,7 @@ STRIPPED = {
 }
 
 
+@pytest.mark.requirement("FAULT-100")
 @pytest.mark.parametrize("when", STRIPPED)
 def test_a_slot_whose_annotations_are_stripped_by_git_is_powered_as_if_they_were_there(cluster, when):
     """A lock, a sequence number and a ledger are lost: belts, beside the names of Jobs and the second read."""
@@ -58,6 +59,7 @@ def strip(cluster):
     cluster.client.patch(type(slot), "m", "lab", MergePatch({"metadata": {"annotations": gone}}))
 
 
+@pytest.mark.requirement("CLAIM-7", "FAULT-99")
 def test_a_manifest_that_is_applied_again_every_half_minute_changes_nothing(cluster):
     cluster.machine()
     body = cluster.slot_body("m")
@@ -87,6 +89,7 @@ def apply(cluster, body):
     cluster.client.patch(type(cluster.slot()), "m", "lab", ApplyPatch(full, field_manager="git", force=True))
 
 
+@pytest.mark.requirement("CLAIM-68", "FAULT-102")
 @pytest.mark.parametrize("on", [False, True])
 def test_a_slot_and_a_claim_applied_before_their_group_wait_for_it(cluster, on):
     cluster.machine(on=on, group="late", boot_seconds=30)
@@ -105,6 +108,7 @@ def test_a_slot_and_a_claim_applied_before_their_group_wait_for_it(cluster, on):
 # --- uninstalled in the wrong order -----------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-167", "FAULT-114")
 def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a_person_gives_them_up(cluster):
     """No Job can be created in a namespace that is being deleted, so a person has the next word."""
     cluster.machine()
@@ -124,6 +128,7 @@ def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
+@pytest.mark.requirement("FAULT-114")
 def test_a_namespace_deleted_before_its_machines_are_off_goes_when_they_are_switched_off_by_hand(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -134,6 +139,7 @@ def test_a_namespace_deleted_before_its_machines_are_off_goes_when_they_are_swit
     assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the second one is the hand's"
 
 
+@pytest.mark.requirement("FAULT-115")
 def test_whatever_is_taken_away_first_the_machines_that_are_still_on_can_be_listed(cluster):
     """Slots, then their namespace, then the kinds: what is left is read, down to the labels of the nodes."""
     for name in ("on", "silent", "off"):

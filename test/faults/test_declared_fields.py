@@ -82,6 +82,7 @@ def attempt(cluster, model, name, spec):
     return None
 
 
+@pytest.mark.requirement("FAULT-97")
 @pytest.mark.parametrize("phase", PHASES)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.matrix

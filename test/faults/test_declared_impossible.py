@@ -15,6 +15,7 @@ def declare(cluster, kind, name, **spec):
     cluster.run(5)
 
 
+@pytest.mark.requirement("FIELD-31")
 def test_a_pool_whose_machines_nobody_describes_says_so_until_somebody_does(cluster):
     cluster.group("bare")
     cluster.machine(group="bare")
@@ -28,6 +29,7 @@ def test_a_pool_whose_machines_nobody_describes_says_so_until_somebody_does(clus
     assert cluster.condition(cluster.get(Group, "bare"), "NoCapacity") is None
 
 
+@pytest.mark.requirement("FIELD-32")
 def test_a_slot_that_puts_on_what_its_pool_waits_for_is_not_booted_before_it_is_corrected(cluster):
     """Admission did not see it: each boot would fail at the gate, and blame the node."""
     cluster.group("waiting", nodeReadinessTaints=[STARTING])
@@ -45,6 +47,7 @@ def test_a_slot_that_puts_on_what_its_pool_waits_for_is_not_booted_before_it_is_
     assert cluster.condition(cluster.slot(), "InvalidSlot") is None
 
 
+@pytest.mark.requirement("FIELD-191")
 def test_a_script_that_runs_without_the_token_of_its_account_is_told_of(cluster):
     cluster.machine()
     declare(cluster, Node, "m", shutdownPodSpec={"serviceAccount": "power"})

@@ -29,6 +29,7 @@ def digested(cluster, claim):
 # --- the reason of an end -----------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-94")
 @pytest.mark.parametrize(
     ("said", "kept"),
     [
@@ -50,6 +51,7 @@ def test_a_withdrawn_claim_ends_for_the_reason_that_its_deleter_wrote_else_by_ha
     assert (last(cluster).phase, last(cluster).reason, last(cluster).reached_ready) == ("completed", kept, True)
 
 
+@pytest.mark.requirement("CLAIM-15")
 def test_a_booting_claim_that_is_deleted_is_reversed_to_its_end_and_completed(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -66,6 +68,7 @@ def test_a_booting_claim_that_is_deleted_is_reversed_to_its_end_and_completed(cl
     )
 
 
+@pytest.mark.requirement("CLAIM-61", "CLAIM-148")
 def test_of_a_boot_that_is_reversed_the_startup_job_is_ended_before_the_shutdown_begins(cluster):
     cluster.machine()
     cluster.script("on", "m", hangs=True)
@@ -98,6 +101,7 @@ def parked(cluster):
     return claim
 
 
+@pytest.mark.requirement("CLAIM-213", "CLAIM-214")
 def test_a_slot_that_was_given_up_is_given_up_once(cluster):
     """The annotation ends the delete that is parked, goes, and does nothing to the next claim."""
     claim = parked(cluster)
@@ -115,6 +119,7 @@ def test_a_slot_that_was_given_up_is_given_up_once(cluster):
     assert cluster.power() == "up"
 
 
+@pytest.mark.requirement("CLAIM-214")
 def test_a_note_on_a_slot_that_nothing_waits_for_is_taken_off_at_once(cluster):
     cluster.machine()
     cluster.ready()
@@ -126,6 +131,7 @@ def test_a_note_on_a_slot_that_nothing_waits_for_is_taken_off_at_once(cluster):
     assert cluster.slot().metadata.annotations[names.ANNOTATION_ABANDON] == "the uid of something else"
 
 
+@pytest.mark.requirement("CLAIM-96")
 def test_a_finalizer_stays_while_a_job_of_its_claim_runs(cluster):
     """Also when a person has given the machine up: the Job that runs may still switch it."""
     cluster.machine(boot_seconds=10)
@@ -155,6 +161,7 @@ def unproven(cluster):
     return claim
 
 
+@pytest.mark.requirement("CLAIM-104")
 def test_three_failed_shutdowns_of_a_machine_that_seems_off_end_in_a_doubt_that_the_slot_tells(cluster):
     claim = unproven(cluster)
     found = cluster.fresh(claim)
@@ -165,6 +172,7 @@ def test_three_failed_shutdowns_of_a_machine_that_seems_off_end_in_a_doubt_that_
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
+@pytest.mark.requirement("CLAIM-104")
 def test_a_withdrawn_claim_in_doubt_ends_for_its_reason_and_says_so_itself(cluster):
     cluster.machine(join_refused=True)
     claim = cluster.claim()
@@ -184,6 +192,7 @@ def test_a_withdrawn_claim_in_doubt_ends_for_its_reason_and_says_so_itself(clust
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
+@pytest.mark.requirement("CLAIM-105")
 @pytest.mark.parametrize("how", ["seen on", "a shutdown that works", "given up"])
 def test_a_doubt_ends_when_the_machine_is_seen_or_switched_off_or_given_up(cluster, how):
     unproven(cluster)
@@ -209,6 +218,7 @@ def test_a_doubt_ends_when_the_machine_is_seen_or_switched_off_or_given_up(clust
 # --- superseded, deleted with its slot, taken by the owner ---------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-26", "CLAIM-98")
 def test_a_superseded_boot_leaves_its_machine_and_its_debt_to_the_newer_claim(cluster):
     cluster.machine(join_refused=True)
     old = cluster.claim()
@@ -225,6 +235,7 @@ def test_a_superseded_boot_leaves_its_machine_and_its_debt_to_the_newer_claim(cl
     assert cluster.phase(old) == "failed", "it never comes back"
 
 
+@pytest.mark.requirement("CLAIM-88")
 def test_a_slots_claim_ends_with_it(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -242,6 +253,7 @@ def test_a_slots_claim_ends_with_it(cluster):
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("CLAIM-164")
 def test_a_deleted_slot_whose_machine_is_on_for_nobody_goes_when_it_is_off(cluster):
     cluster.machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
@@ -253,6 +265,7 @@ def test_a_deleted_slot_whose_machine_is_on_for_nobody_goes_when_it_is_off(clust
     assert cluster.commands() == ["off"]
 
 
+@pytest.mark.requirement("CLAIM-164", "CLAIM-165")
 @pytest.mark.parametrize("held", [False, True])
 def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_machine_is_ours(cluster, held):
     cluster.machine()
@@ -278,6 +291,7 @@ def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_m
         assert cluster.power() == "off"
 
 
+@pytest.mark.requirement("CLAIM-166")
 def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -293,6 +307,7 @@ def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("CLAIM-101")
 def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_back(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -309,6 +324,7 @@ def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_b
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-102")
 def test_a_machine_that_its_owner_gives_back_stays_on_for_the_time_that_was_promised(cluster):
     """Nobody's screen goes dark at their hand, although the claim that booted it still has its finalizer."""
     cluster.machine()
@@ -329,6 +345,7 @@ def test_a_machine_that_its_owner_gives_back_stays_on_for_the_time_that_was_prom
 # --- kept and collected ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-163")
 @pytest.mark.parametrize("ttl", [None, 300, 120])
 def test_an_ended_claim_is_kept_for_its_time_and_then_collected(cluster, ttl):
     cluster.machine(join_refused=True)
@@ -345,6 +362,7 @@ def test_an_ended_claim_is_kept_for_its_time_and_then_collected(cluster, ttl):
     assert digested(cluster, claim)
 
 
+@pytest.mark.requirement("CLAIM-34")
 def test_no_claim_is_collected_before_two_minutes_have_passed(cluster):
     """Whatever its own time: a creator that saw it live may still be deciding. Without the schema's minimum."""
     cluster.settings = cluster.settings.model_copy(update={"claim_ttl": 1.0})
@@ -363,6 +381,7 @@ def test_no_claim_is_collected_before_two_minutes_have_passed(cluster):
     assert cluster.phase(first) == "gone"
 
 
+@pytest.mark.requirement("CLAIM-36")
 def test_a_claim_that_ends_while_another_one_lives_is_no_news_of_the_slot(cluster):
     cluster.machine()
     old = cluster.ready(ttl_seconds_after_finished=120)
@@ -375,6 +394,7 @@ def test_a_claim_that_ends_while_another_one_lives_is_no_news_of_the_slot(cluste
     assert cluster.phase(old) == "gone"
 
 
+@pytest.mark.requirement("CLAIM-129", "CLAIM-130")
 def test_ends_that_nobody_digested_are_digested_in_their_order_before_the_next_number(cluster):
     """The operator was away when three boots failed; the next claim, whose pass comes first, counts all of them."""
     cluster.machine()

@@ -10,7 +10,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-3")]
 
 SAYS = ("4c4c4544-0042-3510-8052-b4c04f4d3232", "9f1c2b7e5d3a4c68a0b1c2d3e4f50617")
 

@@ -45,6 +45,7 @@ def brought(cluster, phase):
     return claim
 
 
+@pytest.mark.requirement("FAULT-126")
 @pytest.mark.parametrize("forged", FORGED, ids=lambda forged: " ".join(str(v) for v in forged.values())[:40])
 @pytest.mark.parametrize("phase", PHASES)
 @pytest.mark.matrix
@@ -61,6 +62,7 @@ def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(clu
     cluster.until("ready", lambda: cluster.phase(again) == "ready", step=5)
 
 
+@pytest.mark.requirement("FAULT-127")
 @pytest.mark.parametrize(
     "forged",
     [
@@ -91,6 +93,7 @@ def test_a_forged_report_of_a_slot_changes_no_power_command(cluster, phase, forg
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("FAULT-130")
 def test_what_a_node_says_of_itself_is_cut_and_made_readable_and_fails_no_write(cluster):
     cluster.machine(boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None)
     claim = cluster.claim()
@@ -119,6 +122,7 @@ KEYS = (
 )
 
 
+@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", ["9" * 5000, "inf", "²", "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
 def test_nonsense_in_the_annotations_of_a_slot_holds_nothing_up(cluster, text):
     """What each of them reads as: test/unit/core/test_annotated.py."""

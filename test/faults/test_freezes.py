@@ -63,6 +63,7 @@ def workloads(cluster):
     return [pod for pod in cluster.pods() if pod.name.startswith("app")]
 
 
+@pytest.mark.requirement("FREEZE-4")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_claim_in_a_frozen_pool_waits_without_losing_time_and_its_machine_comes_after_the_end(cluster, restarted):
     cluster.machine()
@@ -85,6 +86,7 @@ def test_a_claim_in_a_frozen_pool_waits_without_losing_time_and_its_machine_come
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.requirement("FREEZE-11")
 def test_a_frozen_pool_says_until_when_and_why_and_that_it_is_over(cluster):
     cluster.machine()
     freeze(cluster, 600)
@@ -101,6 +103,7 @@ def test_a_frozen_pool_says_until_when_and_why_and_that_it_is_over(cluster):
     assert [reason for reason in cluster.reasons("pool") if reason in {"Frozen", "Thawed"}] == ["Frozen", "Thawed"]
 
 
+@pytest.mark.requirement("FREEZE-5")
 @pytest.mark.parametrize("end", ["thaw", "removed", "removed while no manager runs"])
 def test_an_early_end_gives_a_claim_back_what_was_left_of_its_time(cluster, end):
     cluster.machine(boot_seconds=400)
@@ -122,6 +125,7 @@ def test_an_early_end_gives_a_claim_back_what_was_left_of_its_time(cluster, end)
     assert left(cluster, claim) == pytest.approx(before, abs=4)
 
 
+@pytest.mark.requirement("FREEZE-5")
 def test_a_freeze_that_came_and_went_while_no_manager_ran_costs_no_claim_its_time(cluster):
     cluster.machine()
     cluster.operator.held.add(NodeClaim)
@@ -133,6 +137,7 @@ def test_a_freeze_that_came_and_went_while_no_manager_ran_costs_no_claim_its_tim
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
+@pytest.mark.requirement("FREEZE-5")
 def test_a_prolonged_freeze_and_a_second_one_take_nothing_either(cluster):
     cluster.machine()
     freeze(cluster, 600)
@@ -149,6 +154,7 @@ def test_a_prolonged_freeze_and_a_second_one_take_nothing_either(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
 
 
+@pytest.mark.requirement("FREEZE-3")
 def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -171,6 +177,7 @@ def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluste
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("FREEZE-2")
 def test_nothing_is_cordoned_while_a_pool_is_frozen_whoever_withdraws_a_claim(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -190,6 +197,7 @@ def makes_job(method, target, body):
     return method == "POST" and target.partition("?")[0].endswith("/jobs") and "dryRun" not in target
 
 
+@pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("kills", [False, True])
 @pytest.mark.parametrize("kind", ["startup", "shutdown"])
 def test_a_job_that_a_freeze_overtakes_waits_suspended_and_runs_after_it(cluster, kind, kills):
@@ -215,6 +223,7 @@ def test_a_job_that_a_freeze_overtakes_waits_suspended_and_runs_after_it(cluster
     assert commands_of_jobs(cluster) == [*before, "on" if kind == "startup" else "off"]
 
 
+@pytest.mark.requirement("FREEZE-8")
 def test_a_claim_whose_job_waits_in_a_frozen_pool_can_be_withdrawn(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -226,6 +235,7 @@ def test_a_claim_whose_job_waits_in_a_frozen_pool_can_be_withdrawn(cluster):
     assert cluster.client.list(Job, "lab").items == []
 
 
+@pytest.mark.requirement("FREEZE-7")
 def test_an_owner_gets_their_machine_back_out_of_a_frozen_pool(cluster):
     cluster.machine(slot={"killIfCommands": ["game"]})
     claim = cluster.ready()
@@ -241,6 +251,7 @@ def test_an_owner_gets_their_machine_back_out_of_a_frozen_pool(cluster):
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.requirement("FREEZE-6")
 def test_machines_that_a_new_router_cut_off_are_not_given_up(cluster):
     cluster.machine("m")
     claim = cluster.ready()
@@ -255,6 +266,7 @@ def test_machines_that_a_new_router_cut_off_are_not_given_up(cluster):
     cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", within=200)
 
 
+@pytest.mark.requirement("FREEZE-12")
 @pytest.mark.parametrize("value", ["", "18:00", "tomorrow", "[]", '{"until": 5}', '{"reason": "breaker"}'])
 def test_a_freeze_that_cannot_be_read_lasts_until_somebody_corrects_it(cluster, value):
     cluster.machine()
@@ -279,6 +291,7 @@ def test_an_instant_alone_is_a_freeze(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
 
 
+@pytest.mark.requirement("FREEZE-9")
 def test_the_autoscaler_finds_a_frozen_pool_neither_larger_nor_smaller(cluster):
     for name in ("m", "n"):
         cluster.machine(name)

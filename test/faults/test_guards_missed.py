@@ -48,16 +48,19 @@ def problems_after(monkeypatch, take_away, plan, name="boot"):
     return " ".join(judge(world, story(name), clean, plan).problems)
 
 
+@pytest.mark.requirement("CLAIM-179", "FAULT-136")
 def test_a_claim_that_completes_before_its_machine_is_off(monkeypatch):
     monkeypatch.setattr(claim_controller, "may_release", lambda _: True)
     assert "S3" in violations("shutdown")
 
 
+@pytest.mark.requirement("CLAIM-149")
 def test_a_node_that_is_deleted_by_its_name(monkeypatch):
     monkeypatch.setattr(NodeMarks, "delete", lambda self, node: self._client.delete(CoreNode, node.name))
     assert "S4" in violations("shutdown")
 
 
+@pytest.mark.requirement("CLAIM-145")
 def test_a_release_that_compares_too_little(monkeypatch):
     def release(self, job, token):
         told = {"op": "add", "path": TOKEN, "value": token}
@@ -75,6 +78,7 @@ def test_a_streak_that_has_no_bound(monkeypatch):
     assert "ledger" in " ".join(boundless.outcome.differences(clean.outcome))
 
 
+@pytest.mark.requirement("FAULT-129")
 def test_a_message_that_tells_a_secret(monkeypatch):
     fail = ClaimRecorder.fail
     monkeypatch.setattr(
@@ -83,6 +87,7 @@ def test_a_message_that_tells_a_secret(monkeypatch):
     assert "S11" in violations("failing_job_three_times")
 
 
+@pytest.mark.requirement("CLAIM-63")
 def test_a_suspended_job_that_nobody_takes_up_after_a_crash(monkeypatch):
     def take_away(patch):
         patch.setattr(SlotReconciler, "_settle_suspended", lambda *_: False)
@@ -90,6 +95,7 @@ def test_a_suspended_job_that_nobody_takes_up_after_a_crash(monkeypatch):
     assert problems_after(monkeypatch, take_away, Plan(Fault.KILL_AFTER, JOB_CREATED))
 
 
+@pytest.mark.requirement("CLAIM-142")
 def test_a_job_whose_name_does_not_follow_from_its_claim(monkeypatch):
     numbers = itertools.count()
 

@@ -16,6 +16,7 @@ def press(cluster, machine="m"):
     cluster.in_loop(lambda: cluster.at(machine).press_button() and None)
 
 
+@pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
 def test_a_machine_that_nobody_wants_is_switched_off_once_whoever_switched_it_on(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -27,6 +28,7 @@ def test_a_machine_that_nobody_wants_is_switched_off_once_whoever_switched_it_on
     assert commands_of_jobs(cluster) == ["on", "off", "off"]
 
 
+@pytest.mark.requirement("STATE-33", "FAULT-48")
 def test_a_machine_switched_on_by_hand_while_its_boot_is_held_up_needs_no_command(cluster):
     cluster.machine()
     cluster.until("seen", lambda: cluster.slot().status.phase == "off")
@@ -46,6 +48,7 @@ def test_a_machine_switched_on_by_hand_while_its_boot_is_held_up_needs_no_comman
     assert cluster.reason(claim) == "MachineAdopted"
 
 
+@pytest.mark.requirement("STATE-34", "FAULT-48")
 def test_a_hand_that_is_faster_than_the_startup_job_changes_nothing(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -56,6 +59,7 @@ def test_a_hand_that_is_faster_than_the_startup_job_changes_nothing(cluster):
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-84", "FAULT-49")
 def test_a_machine_switched_off_by_hand_while_it_boots_fails_its_claim_and_frees_its_slot(cluster):
     cluster.machine(boot_seconds=60)
     claim = cluster.claim()
@@ -68,6 +72,7 @@ def test_a_machine_switched_off_by_hand_while_it_boots_fails_its_claim_and_frees
     assert commands_of_jobs(cluster) == ["on", "off"], "whether it is on is not known: its boot is reversed"
 
 
+@pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
 def test_a_ready_machine_switched_off_by_hand_ends_its_claim_after_one_boot_window_without_any_job(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -84,6 +89,7 @@ def test_a_ready_machine_switched_off_by_hand_ends_its_claim_after_one_boot_wind
     assert cluster.node().uid != before.uid
 
 
+@pytest.mark.requirement("FAULT-49")
 def test_a_machine_switched_off_by_hand_while_it_is_drained_is_off_in_the_end(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -97,6 +103,7 @@ def test_a_machine_switched_off_by_hand_while_it_is_drained_is_off_in_the_end(cl
     assert commands_of_jobs(cluster) in (["on"], ["on", "off"])
 
 
+@pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
 def test_a_persons_cordon_on_a_ready_machine_changes_the_report_and_nothing_else(cluster):
     """Ten minutes: longer than the readiness gate waits."""
     cluster.machine()
@@ -118,6 +125,7 @@ def cordon(cluster, *, unschedulable):
     cluster.client.patch(CoreNode, "node-m", None, patch)
 
 
+@pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
 @pytest.mark.parametrize("minutes", [2, 4])
 def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(cluster, minutes):
     cluster.machine()
@@ -134,6 +142,7 @@ def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(
     assert off is None or off.status == "False"
 
 
+@pytest.mark.requirement("FAULT-53")
 def test_a_reboot_longer_than_the_grace_ends_the_claim_once_and_the_machine_is_switched_off_when_it_comes_back(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -147,6 +156,7 @@ def test_a_reboot_longer_than_the_grace_ends_the_claim_once_and_the_machine_is_s
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
+@pytest.mark.requirement("FAULT-54")
 @pytest.mark.parametrize("seed", range(3))
 def test_after_a_power_cut_of_everything_machines_that_come_back_in_any_order_are_what_they_were_wanted_for(
     cluster, seed
@@ -194,6 +204,7 @@ def serves(cluster, machine):
     return cluster.power(machine) == "up" and cluster.slot(machine).status.phase == "ready"
 
 
+@pytest.mark.requirement("CLAIM-8", "FAULT-67")
 def test_a_claim_by_hand_without_labels_takes_a_machine_that_is_on(cluster):
     cluster.machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.node() is not None and is_ready(cluster))
@@ -208,6 +219,7 @@ def test_a_claim_by_hand_without_labels_takes_a_machine_that_is_on(cluster):
     assert commands_of_jobs(cluster) == ["off"]
 
 
+@pytest.mark.requirement("CLAIM-69", "CLAIM-86", "FAULT-65")
 def test_slots_that_name_one_node_are_one_machine_of_the_oldest(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -229,6 +241,7 @@ def test_slots_that_name_one_node_are_one_machine_of_the_oldest(cluster):
 # --- what a node says of its machine ---------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
 def test_a_node_that_stays_ready_for_a_minute_after_its_machine_went_off_is_not_shut_down_twice(cluster):
     """The last heartbeats of a machine can be late; its node looks alive although it is not."""
     cluster.machine()
@@ -256,6 +269,7 @@ def renew(cluster):
     cluster.client.patch(Lease, lease.name, "kube-node-lease", MergePatch({"spec": {"renewTime": renewed}}))
 
 
+@pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
 @pytest.mark.parametrize("wanted", ["withdrawn", "never asked for"])
 def test_a_kubelet_that_renews_its_lease_while_its_node_is_not_ready_counts_as_on(cluster, wanted):
     cluster.machine()

@@ -35,6 +35,7 @@ def closed_for_its_owner(cluster):
     return any(taint.key == names.TAINT_RECLAIMED for taint in cluster.node().spec.taints)
 
 
+@pytest.mark.requirement("RECLAIM-51")
 @pytest.mark.parametrize("slot", [{}, {"killIfCommands": ["steam"]}], ids=["anybody's", "somebody's"])
 def test_who_deletes_the_reclaim_finalizer_and_all_gives_the_machine_back_as_anybody_else(cluster, slot):
     held(cluster, **slot)
@@ -51,6 +52,7 @@ def test_who_deletes_the_reclaim_finalizer_and_all_gives_the_machine_back_as_any
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-37")
 def test_a_reclaim_that_lost_its_finalizer_has_it_again_and_holds(cluster):
     held(cluster)
     cluster.until("held", lambda: is_held(cluster), within=60)
@@ -60,6 +62,7 @@ def test_a_reclaim_that_lost_its_finalizer_has_it_again_and_holds(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-37")
 def test_a_held_machine_whose_node_object_is_deleted_stays_its_owners(cluster):
     held(cluster)
     cluster.until("held", lambda: is_held(cluster), within=60)
@@ -69,6 +72,7 @@ def test_a_held_machine_whose_node_object_is_deleted_stays_its_owners(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-52")
 def test_a_job_that_was_to_take_the_machine_out_of_its_cluster_is_not_in_the_way_of_its_return(cluster):
     """The manager dies when it has made the Job and not let it run, and the owner gives the machine back."""
     cluster.script("leave", "m", sends=0, code=0)

@@ -48,6 +48,7 @@ def nothing_left(cluster):
     return cluster.slot() is None and cluster.get(NodeReclaim, "m") is None and not cluster.claims()
 
 
+@pytest.mark.requirement("CLAIM-103", "FIELD-131")
 @pytest.mark.parametrize("apart", [0, 0.5, 5, 300])
 @pytest.mark.parametrize("first", [take_back, delete_slot], ids=["held first", "deleted first"])
 @pytest.mark.parametrize("was", [never_used, serving, off_again])
@@ -67,6 +68,7 @@ def test_slot_and_veto_end_together_whichever_comes_first_and_whatever_the_machi
     assert cluster.node() is None or not cluster.node().spec.unschedulable
 
 
+@pytest.mark.requirement("CLAIM-103")
 def test_a_veto_whose_slot_went_in_the_last_instant_of_a_manager_is_collected_by_the_next(cluster):
     cluster.machine()
     serving(cluster)
@@ -83,6 +85,7 @@ def test_a_veto_whose_slot_went_in_the_last_instant_of_a_manager_is_collected_by
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-103")
 def test_a_veto_that_was_declared_before_its_slot_waits_for_it(cluster):
     take_back(cluster)
     cluster.run(20)
@@ -93,6 +96,7 @@ def test_a_veto_that_was_declared_before_its_slot_waits_for_it(cluster):
     assert cluster.commands() == []
 
 
+@pytest.mark.requirement("CLAIM-102")
 def test_a_machine_whose_claim_had_failed_before_its_owner_took_it_stays_on_for_the_time_that_was_promised(cluster):
     cluster.machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     claim = cluster.claim()

@@ -64,6 +64,7 @@ def test_a_boot_whose_job_was_rewritten_becomes_ready(cluster, how, restarted):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("FIELD-117")
 @pytest.mark.parametrize("how", REWRITES)
 def test_a_running_shutdown_job_is_not_made_a_second_time(cluster, how, restarted):
     cluster.machine()

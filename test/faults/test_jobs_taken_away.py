@@ -19,6 +19,7 @@ def delete_jobs(cluster, *, running=True):
         cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
 
 
+@pytest.mark.requirement("CLAIM-218", "STATE-156", "FAULT-75")
 def test_a_startup_job_deleted_while_it_runs_is_no_verdict_and_is_not_run_again(cluster):
     cluster.machine()
     cluster.script("on", "m", hangs=True)
@@ -29,6 +30,7 @@ def test_a_startup_job_deleted_while_it_runs_is_no_verdict_and_is_not_run_again(
     assert cluster.commands() == ["on"], "the machine came: what became of the Job does not matter"
 
 
+@pytest.mark.requirement("CLAIM-218", "STATE-156")
 def test_a_startup_job_deleted_before_it_sent_anything_fails_its_claim_at_its_deadline(cluster):
     cluster.machine()
     cluster.script("on", "m", sends=0, hangs=True)
@@ -42,6 +44,7 @@ def test_a_startup_job_deleted_before_it_sent_anything_fails_its_claim_at_its_de
     assert set(cluster.commands()) <= {"off"}
 
 
+@pytest.mark.requirement("CLAIM-161")
 def test_a_shutdown_job_deleted_while_it_runs_is_made_again_as_another_attempt(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -56,6 +59,7 @@ def test_a_shutdown_job_deleted_while_it_runs_is_made_again_as_another_attempt(c
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("CLAIM-146", "FAULT-75")
 @pytest.mark.parametrize("when", ["booting", "ready", "off"])
 def test_a_sweep_of_all_jobs_of_the_namespace_repeats_no_command(cluster, when):
     cluster.machine()
@@ -73,6 +77,7 @@ def test_a_sweep_of_all_jobs_of_the_namespace_repeats_no_command(cluster, when):
         assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_a_pod_that_quota_or_admission_refuses_ends_its_operation_in_time_and_says_so(cluster, when):
     cluster.machine()
@@ -97,6 +102,7 @@ def test_a_pod_that_quota_or_admission_refuses_ends_its_operation_in_time_and_sa
     assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), "nothing was asked, nothing is owed"
 
 
+@pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_an_image_that_cannot_be_pulled_ends_the_operation_in_time(cluster, when):
     cluster.machine()

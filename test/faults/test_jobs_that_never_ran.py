@@ -18,6 +18,7 @@ def commands_and_shutdown_jobs(cluster):
     return commands_of_jobs(cluster), [name for name in made if "shutdown" in name]
 
 
+@pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
 def test_a_boot_whose_image_cannot_be_pulled_fails_at_its_time_and_owes_no_shutdown(cluster):
     cluster.machine()
     cluster.script("on", "m", image_missing=True)
@@ -47,6 +48,7 @@ def test_a_boot_withdrawn_while_its_image_cannot_be_pulled_owes_no_shutdown(clus
     assert at_rest(cluster)
 
 
+@pytest.mark.requirement("FAULT-77")
 def test_who_was_not_there_when_the_pod_went_does_not_know_and_switches_off(cluster):
     cluster.machine()
     cluster.script("on", "m", image_missing=True)
@@ -94,6 +96,7 @@ def test_a_pod_taken_away_by_force_while_its_script_runs_has_run(cluster):
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("FAULT-77")
 def test_what_a_silent_kubelet_has_may_have_run(cluster):
     """The node that runs the Job is cut off: what its pod says is from before that."""
     cluster.machine()
@@ -107,6 +110,7 @@ def test_what_a_silent_kubelet_has_may_have_run(cluster):
     assert commands_of_jobs(cluster) == ["off"]
 
 
+@pytest.mark.requirement("FIELD-169")
 def test_a_shutdown_that_never_ran_is_not_a_machine_that_was_told(cluster):
     """The machine hangs, its kubelet is silent: one shutdown is tried, and one that never ran is none."""
     cluster.machine()

@@ -44,6 +44,7 @@ def then(request, cluster):
     return cluster.restart if request.param else lambda: None
 
 
+@pytest.mark.requirement("FIELD-116")
 @pytest.mark.parametrize("meddle", [sweep, suspend])
 @pytest.mark.parametrize("asked_by", ["claim", "nobody"])
 def test_a_shutdown_whose_job_is_lost_is_sent_once(cluster, meddle, then, asked_by):
@@ -67,6 +68,7 @@ def test_a_shutdown_whose_job_is_lost_is_sent_once(cluster, meddle, then, asked_
     assert cluster.commands().count("off") <= 2, "the machine went; a proof is asked for once more at most"
 
 
+@pytest.mark.requirement("FIELD-114")
 def test_a_controller_that_suspends_whatever_runs_gets_one_command_per_attempt(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -117,6 +119,7 @@ def test_a_startup_job_that_failed_and_vanished_is_said_at_once(cluster):
     assert "was lost" in found.status.message
 
 
+@pytest.mark.requirement("FIELD-115")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_a_job_that_somebody_else_lets_run_is_deleted_at_first_sight(cluster, operation):
     cluster.machine()

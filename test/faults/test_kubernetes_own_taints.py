@@ -11,6 +11,7 @@ def usable(cluster, machine="m"):
     return next(entry for entry in cluster.slot(machine).status.conditions if entry.type == "Usable")
 
 
+@pytest.mark.requirement("FIELD-18")
 @pytest.mark.parametrize("how", ["boot", "adopted", "by hand"])
 def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_is_ready_after_it(cluster, how):
     cluster.group(adoptRunningMachines=how == "adopted")
@@ -43,6 +44,7 @@ def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_
     assert cluster.commands() == (["on"] if how == "boot" else [])
 
 
+@pytest.mark.requirement("STATE-49")
 def test_the_provider_answers_by_the_claims_own_id_until_the_node_has_one_and_to_both_in_between(cluster):
     CloudController(cluster, after=60)
     cluster.machine(taints=(UNINITIALIZED,))
@@ -85,6 +87,7 @@ def test_a_slot_that_takes_the_cloud_controllers_taint_away_itself_boots_and_get
     assert [instance.id for instance in cluster.provider()[0].view("pool").instances] == [node.spec.provider_id]
 
 
+@pytest.mark.requirement("FIELD-28")
 def test_a_boot_waits_for_the_nodes_routes(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -100,6 +103,7 @@ def test_a_boot_waits_for_the_nodes_routes(cluster):
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.requirement("STATE-47")
 def test_a_ready_machine_that_loses_its_routes_is_reported_and_left_alone(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -127,6 +131,7 @@ def test_a_fresh_node_under_pressure_boots(cluster):
     assert "node.kubernetes.io/disk-pressure" in {taint.key for taint in cluster.node().spec.taints}
 
 
+@pytest.mark.requirement("FIELD-29")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_a_pool_that_says_nothing_waits_for_cilium_in_either_effect(cluster, effect):
     taint = {"key": "node.cilium.io/agent-not-ready", "value": "true", "effect": effect}

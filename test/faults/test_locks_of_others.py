@@ -50,6 +50,7 @@ def marks(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
+@pytest.mark.requirement("FAULT-37", "FIELD-171")
 @pytest.mark.parametrize(
     ("owner", "lease"),
     [
@@ -79,6 +80,7 @@ def test_a_lock_that_our_lease_did_not_fence_is_waited_out_and_told(cluster, own
     assert marks(cluster) == set()
 
 
+@pytest.mark.requirement("FAULT-38", "FIELD-172")
 @pytest.mark.parametrize("broken", UNREADABLE.values(), ids=UNREADABLE)
 def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight_whoever_restarts(cluster, broken):
     cluster.machine()
@@ -101,6 +103,7 @@ def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight
     assert marks(cluster) == set()
 
 
+@pytest.mark.requirement("FAULT-38")
 def test_a_lock_of_next_year_counts_from_its_first_sight(cluster):
     cluster.machine()
     cluster.run(1)
@@ -113,6 +116,7 @@ def test_a_lock_of_next_year_counts_from_its_first_sight(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=20)
 
 
+@pytest.mark.requirement("FAULT-39")
 def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.machine()
     cluster.run(1)
@@ -125,6 +129,7 @@ def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=500)
 
 
+@pytest.mark.requirement("FAULT-38")
 def test_nonsense_that_somebody_writes_every_minute_does_not_hold_a_slot_for_ever(cluster):
     cluster.machine()
     cluster.run(1)
@@ -153,6 +158,7 @@ def test_a_lock_on_a_slot_at_rest_is_written_about_once_and_cleared_when_it_is_o
 
 
 class TestAClaimThatALockHeld:
+    @pytest.mark.requirement("FAULT-40", "FIELD-173")
     def test_ends_with_the_lock_as_its_reason_and_is_no_failed_boot(self, cluster):
         cluster.machine()
         cluster.run(1)
@@ -169,6 +175,7 @@ class TestAClaimThatALockHeld:
         assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED) is None
         assert cluster.commands() == []
 
+    @pytest.mark.requirement("FAULT-40")
     def test_until_too_late_ends_so_too(self, cluster):
         cluster.machine(boot_seconds=400)
         cluster.run(1)
@@ -195,6 +202,7 @@ class TestAClaimThatALockHeld:
 
 
 class TestAShutdown:
+    @pytest.mark.requirement("STATE-113")
     def test_is_held_up_by_a_foreign_lock_and_says_so(self, cluster):
         cluster.machine()
         claim = cluster.ready()
@@ -230,6 +238,7 @@ class TestAnUpgradeFromTheFormerFormat:
         """What the version before has left on the slot: the lock, and nothing of the Lease."""
         annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
 
+    @pytest.mark.requirement("FAULT-41")
     def test_in_the_middle_of_a_boot_ends_in_one_power_on(self, cluster):
         cluster.machine(boot_seconds=120)
         claim = cluster.claim()
@@ -254,6 +263,7 @@ class TestAnUpgradeFromTheFormerFormat:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
         assert cluster.commands() == ["on"]
 
+    @pytest.mark.requirement("FAULT-41")
     @pytest.mark.parametrize("after", [0, 5])
     def test_in_the_middle_of_a_shutdown_ends_in_one_power_off(self, cluster, after):
         cluster.machine()
@@ -283,6 +293,7 @@ class TestAnUpgradeFromTheFormerFormat:
         assert found == {"operation-lock": "scale-up", "lock-owner": "manager-1/1", "lock-timeout": "300"}
 
 
+@pytest.mark.requirement("FAULT-42")
 def test_a_lease_that_was_made_anew_costs_one_lock_window_and_no_second_command(cluster):
     cluster.machine(boot_seconds=120)
     claim = cluster.claim()
@@ -318,6 +329,7 @@ class TestWaitsThatWereEventsOnly:
         found = cluster.condition(cluster.slot(machine), SlotCondition.WAITING)
         return found.reason if found else ""
 
+    @pytest.mark.requirement("STATE-113", "FIELD-174")
     def test_a_taken_job_name_stands_on_slot_and_claim_while_it_is_taken(self, cluster):
         cluster.machine()
         cluster.run(1)
@@ -330,6 +342,7 @@ class TestWaitsThatWereEventsOnly:
         assert self.waiting(cluster) == ""
         assert cluster.fresh(claim).condition(ClaimCondition.WAITING).status == "False"
 
+    @pytest.mark.requirement("FIELD-174")
     def test_a_taken_job_name_drains_nothing(self, cluster):
         cluster.machine()
         claim = cluster.ready()
@@ -362,6 +375,7 @@ class TestWaitsThatWereEventsOnly:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
         assert self.waiting(cluster) == ""
 
+    @pytest.mark.requirement("STATE-113")
     def test_a_machine_that_its_owner_gave_back_says_until_when_it_stays_on(self, cluster):
         cluster.machine()
         claim = cluster.ready()

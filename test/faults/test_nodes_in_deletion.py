@@ -28,6 +28,7 @@ def leftover(cluster):
     assert cluster.node().marked
 
 
+@pytest.mark.requirement("FIELD-105")
 def test_a_machine_whose_old_node_object_lingers_is_not_switched_on_and_boots_once_it_is_gone(cluster):
     leftover(cluster)
     claim = cluster.claim()
@@ -58,6 +59,7 @@ def test_waiting_for_a_node_object_to_go_costs_no_write_while_nothing_happens(cl
     assert ours == []
 
 
+@pytest.mark.requirement("STATE-48")
 def test_a_claim_that_waits_for_an_old_node_object_ends_at_its_deadline_and_says_why(cluster):
     leftover(cluster)
     claim = cluster.claim()
@@ -110,6 +112,7 @@ def test_a_node_that_is_deleted_under_a_boot_is_not_ready_while_it_goes(cluster,
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("STATE-48")
 def test_a_node_that_is_deleted_under_a_ready_claim_is_reported_and_its_machine_is_left_alone(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -125,6 +128,7 @@ def test_a_node_that_is_deleted_under_a_ready_claim_is_reported_and_its_machine_
     assert cluster.power() == "off"
 
 
+@pytest.mark.requirement("FIELD-109")
 def test_a_slot_whose_old_node_object_lingers_is_offered_after_all_others_and_is_if_it_is_the_last(cluster):
     leftover(cluster)
     cluster.machine("z", slot={"pricing": {"hourlyRate": "9"}})

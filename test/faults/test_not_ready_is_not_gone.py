@@ -46,6 +46,7 @@ def nobody_marks_nodes(monkeypatch):
     monkeypatch.setattr(NodeLifecycleController, "_mark_unknown", as_it_is)
 
 
+@pytest.mark.requirement("STATE-98", "FIELD-51")
 def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at_once(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -68,6 +69,7 @@ def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.requirement("STATE-100", "FIELD-51")
 @pytest.mark.parametrize("waited", [0, 1, 100, 1200])
 def test_a_machine_that_is_withdrawn_while_it_is_not_ready_is_cordoned_and_drained_before_it_goes_off(cluster, waited):
     cluster.machine()
@@ -85,6 +87,7 @@ def test_a_machine_that_is_withdrawn_while_it_is_not_ready_is_cordoned_and_drain
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("STATE-100")
 def test_a_budget_keeps_the_pods_of_a_withdrawn_machine_that_is_not_ready_until_the_drain_limit(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -97,6 +100,7 @@ def test_a_budget_keeps_the_pods_of_a_withdrawn_machine_that_is_not_ready_until_
     assert cluster.seconds - withdrawn >= 300
 
 
+@pytest.mark.requirement("STATE-98")
 def test_a_kubelet_that_falls_silent_after_an_hour_of_not_ready_has_a_whole_grace_from_then_on(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -115,6 +119,7 @@ def test_a_kubelet_that_falls_silent_after_an_hour_of_not_ready_has_a_whole_grac
     assert "off, hung or cut off" in cluster.fresh(claim).status.message
 
 
+@pytest.mark.requirement("STATE-98")
 def test_each_sign_of_life_of_a_flapping_kubelet_ends_the_grace(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -133,6 +138,7 @@ def test_each_sign_of_life_of_a_flapping_kubelet_ends_the_grace(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("STATE-101")
 @pytest.mark.parametrize("restarts", [0, 1, 5])
 def test_a_restart_of_the_manager_neither_resets_nor_shortens_nor_lengthens_the_grace_of_a_silent_machine(
     cluster, restarts
@@ -150,6 +156,7 @@ def test_a_restart_of_the_manager_neither_resets_nor_shortens_nor_lengthens_the_
     assert cluster.settings.boot_window() <= cluster.seconds - seen <= cluster.settings.boot_window() + 31
 
 
+@pytest.mark.requirement("STATE-99")
 @pytest.mark.parametrize("restarted", [False, True])
 @pytest.mark.usefixtures("nobody_marks_nodes")
 def test_a_lease_that_stopped_is_silence_though_the_node_still_says_not_ready(cluster, restarted):
@@ -170,6 +177,7 @@ def test_a_lease_that_stopped_is_silence_though_the_node_still_says_not_ready(cl
     assert cluster.node().condition("Ready").status == "False"
 
 
+@pytest.mark.requirement("STATE-99")
 def test_a_lease_that_goes_on_is_a_kubelet_that_lives_though_its_status_does_not_arrive(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -285,6 +293,7 @@ def test_a_machine_at_rest_is_asked_nothing(cluster):
     assert asked == []
 
 
+@pytest.mark.requirement("STATE-99")
 def test_a_lease_somebody_deleted_is_silence_only_when_it_stays_away(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -308,6 +317,7 @@ def test_the_slot_of_a_withdrawn_machine_that_is_not_ready_reports_draining_and_
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-54")
 def test_a_slot_that_is_claimed_again_while_its_machine_announces_its_end_waits_until_it_is_off(cluster):
     cluster.machine(stop_seconds=40, announce_shutdown=True)
     first = cluster.ready()

@@ -55,6 +55,7 @@ class Outage:
 class TestWhileTheApiServer:
     """Is away, or takes no writes: its disk is full, or it has no quorum."""
 
+    @pytest.mark.requirement("FAULT-23")
     def test_cannot_be_used_a_boot_is_neither_repeated_nor_forgotten(self, cluster, how, minutes):
         cluster.machine()
         claim = cluster.claim()
@@ -69,6 +70,7 @@ class TestWhileTheApiServer:
             assert at_rest(cluster)
             assert cluster.commands() == ["on", "off"]
 
+    @pytest.mark.requirement("FAULT-24")
     def test_cannot_be_used_a_ready_machine_that_nobody_sees_stays_ready(self, cluster, how, minutes):
         cluster.machine()
         claim = cluster.ready()
@@ -77,6 +79,7 @@ class TestWhileTheApiServer:
         assert (cluster.phase(claim), cluster.slot().status.phase) == ("ready", "ready")
         assert cluster.commands() == ["on"]
 
+    @pytest.mark.requirement("FAULT-25")
     def test_cannot_be_used_a_shutdown_is_finished_afterwards_with_one_command(self, cluster, how, minutes):
         cluster.machine(stop_seconds=30)
         claim = cluster.ready()
@@ -87,6 +90,7 @@ class TestWhileTheApiServer:
         cluster.until("free", lambda: at_rest(cluster, by_us=minutes * 60 < JOB_TTL), within=SOON)
         assert cluster.commands() == ["on", "off"]
 
+    @pytest.mark.requirement("FAULT-26")
     def test_cannot_be_used_a_request_made_meanwhile_waits_for_its_end(self, cluster, how, minutes):
         cluster.machine()
         cluster.run(1)
@@ -98,6 +102,7 @@ class TestWhileTheApiServer:
         assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("FAULT-8")
 @pytest.mark.parametrize("times", [1, 10])
 @pytest.mark.parametrize("resource", ["nodeclaims", "nodes"])
 def test_a_status_write_that_conflicts_again_and_again_is_made_from_a_fresh_read_each_time(cluster, resource, times):
@@ -125,6 +130,7 @@ def test_a_status_write_that_conflicts_again_and_again_is_made_from_a_fresh_read
     assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.requirement("FAULT-20")
 @pytest.mark.parametrize("seed", range(5))
 def test_events_that_come_twice_and_in_any_order_across_kinds_change_nothing(cluster, seed):
     chance = random.Random(seed)
@@ -153,6 +159,7 @@ def test_events_that_come_twice_and_in_any_order_across_kinds_change_nothing(clu
     assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.requirement("FAULT-4")
 def test_an_operator_that_is_killed_every_twenty_seconds_keeps_every_time_that_stands_on_an_object(cluster):
     cluster.group(drain={"timeout": "10m"})
     cluster.machine("serves")

@@ -35,6 +35,7 @@ def tear_away(cluster, claim):
     cluster.start()
 
 
+@pytest.mark.requirement("FIELD-128")
 @pytest.mark.parametrize("when", ["asked", "booting", "ready", "hung", "never joins"])
 def test_a_claim_torn_away_leaves_a_slot_that_switches_its_machine_off(cluster, when):
     cluster.machine()
@@ -139,6 +140,7 @@ def test_its_owner_can_give_up_a_debt(cluster):
     cluster.until("off as far as we know", lambda: cluster.slot().status.phase == "off")
 
 
+@pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_a_group_and_a_slot_deleted_while_a_drain_is_held_up_still_drain_and_switch_off(cluster, deleted):
     cluster.group(drain={"timeout": "5m", "force": True})
@@ -172,6 +174,7 @@ def test_a_slot_that_leaves_after_its_group_was_torn_away_is_switched_off_all_th
     assert cluster.phase(claim) == "gone"
 
 
+@pytest.mark.requirement("FIELD-130")
 def test_what_never_worked_and_what_is_over_hangs_on_nothing_of_ours(cluster):
     cluster.machine()
     cluster.group("empty")

@@ -70,6 +70,7 @@ def transitions(scene):
     return scene.pool.client.get(Lease, LEASE, scene.pool.namespace).spec.lease_transitions or 0
 
 
+@pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 @pytest.mark.parametrize(
     "reply",
     [pytest.param(steps.commits, id="of the finalizer"), pytest.param(steps.creates_job("startup"), id="of the Job")],

@@ -77,6 +77,7 @@ def failures_of_three(story, choose):
     return failures(world, story, clean, chosen, at_once=1)
 
 
+@pytest.mark.requirement("STATE-11", "FAULT-1", "FIELD-79")
 @pytest.mark.parametrize("fault", Fault, ids=lambda fault: fault.name.lower())
 @pytest.mark.parametrize("story", STORIES, ids=str)
 @pytest.mark.matrix
@@ -105,6 +106,7 @@ def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean
     assert failures_of_three(story, lambda clean: two_kills_and_another(plans(clean, Fault, reports=False))) == []
 
 
+@pytest.mark.requirement("FAULT-1")
 @pytest.mark.any_control_plane
 @pytest.mark.parametrize("story", STORIES, ids=str)
 @pytest.mark.matrix
@@ -116,12 +118,14 @@ def test_a_whole_manager_broken_at_a_write_ends_where_a_clean_run_ends(world, st
     assert failures(world, story, clean, chosen, at_once=4) == []
 
 
+@pytest.mark.requirement("SCHEDULE-35")
 @pytest.mark.parametrize("story", SCHEDULED, ids=str)
 @pytest.mark.matrix
 def test_a_schedule_whose_operator_breaks_at_a_write_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, of_schedules) == []
 
 
+@pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("story", RECLAIMED, ids=str)
 @pytest.mark.matrix
 def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_a_clean_run_ends(story):

@@ -12,6 +12,7 @@ pytestmark = pytest.mark.faults
 MANAGER = "*homelab:manager"
 
 
+@pytest.mark.requirement("CLAIM-157", "FAULT-80")
 @pytest.mark.parametrize("kind", ["unmanaged", "held by a finalizer"])
 def test_a_pod_whose_containers_have_ended_does_not_hold_a_drain_up(cluster, kind):
     """An unmanaged pod is evicted like any other: nobody makes it again. A pod with a foreign finalizer stays as an
@@ -47,6 +48,7 @@ def refuse(cluster, code, *, evictions=True, deletions=(), words="app=db is froz
         faults.add(Fault(kind="error", code=code, **rule))
 
 
+@pytest.mark.requirement("FAULT-82", "FIELD-152")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 def test_a_drain_whose_every_step_is_refused_ends_at_its_limit_and_names_what_stays(cluster, code):
     cluster.group(drain={"timeout": "30s", "force": True})
@@ -88,6 +90,7 @@ def test_a_drain_without_force_goes_on_over_pods_whose_eviction_is_refused(clust
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_refused_eviction_keeps_nobody_else_on_the_node(cluster):
     cluster.group(drain={"timeout": "3m", "force": True})
     cluster.machine()

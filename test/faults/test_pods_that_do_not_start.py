@@ -43,6 +43,7 @@ def silent_about(words, cluster, claim):
     return [place for place, said in places.items() if words not in str(said)]
 
 
+@pytest.mark.requirement("FIELD-2")
 @pytest.mark.parametrize(
     ("command", "waiting", "reason"),
     [
@@ -69,6 +70,7 @@ def test_the_reason_is_said_at_once_and_the_verdict_comes_with_the_end(cluster, 
     assert command not in commands_of_jobs(cluster)
 
 
+@pytest.mark.requirement("FIELD-3")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_a_wrong_command_is_told_in_the_words_of_the_runtime(cluster, command):
     claim = begin(cluster, command, trouble=StartError("ipmitol: no such program"))
@@ -80,6 +82,7 @@ def test_a_wrong_command_is_told_in_the_words_of_the_runtime(cluster, command):
     assert cluster.condition(cluster.slot(), "JobFailed") is None
 
 
+@pytest.mark.requirement("FIELD-2")
 def test_a_pod_that_no_node_takes_says_so_until_one_does(cluster):
     cluster.machine()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))

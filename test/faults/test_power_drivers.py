@@ -46,6 +46,7 @@ def test_a_machine_is_switched_on_and_off_through_its_bmc(driven):
     assert commands_of_jobs(driven) == ["on", "off"]
 
 
+@pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("code", sorted(SENT_NOTHING))
 def test_a_boot_whose_driver_sent_nothing_owes_no_shutdown_and_says_why(driven, code):
     says(driven, "on", code, "credentials: the BMC refuses them: check the Secret")
@@ -67,6 +68,7 @@ def test_a_boot_whose_command_was_not_proven_is_reversed(driven):
     assert commands_of_jobs(driven) == ["on", "off"]
 
 
+@pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("pod_is_there", [True, False])
 def test_a_new_leader_believes_the_pod_and_without_it_the_debt_stands(driven, pod_is_there):
     """Only an ended Job says that nothing was sent, and only by its pod."""
@@ -147,6 +149,7 @@ def redirected(cluster, form, way):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
+@pytest.mark.requirement("STATE-157")
 @pytest.mark.parametrize("form", ["driver", "script"])
 @pytest.mark.parametrize("way", ["on", "off"])
 @pytest.mark.parametrize("killed", [False, True])
@@ -201,6 +204,7 @@ def ask(cluster, value):
     cluster.client.patch(Node, "m", "lab", patch)
 
 
+@pytest.mark.requirement("FIELD-2")
 def test_a_question_whose_pod_cannot_start_says_why(driven):
     driven.script("ask", "m", image_missing=True)
     ask(driven, "1")

@@ -9,6 +9,7 @@ from homelab_autoscaler.settings import Settings
 pytestmark = pytest.mark.faults
 
 
+@pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
 def test_in_thirty_idle_minutes_with_heartbeats_nothing_is_written(cluster):
     """A machine that serves, one that is off, one that failed and one that never was: kubelets renew, nobody acts."""
     for name in ("serves", "off", "failed", "fresh"):
@@ -32,6 +33,7 @@ def test_in_thirty_idle_minutes_with_heartbeats_nothing_is_written(cluster):
     assert sum(made.values()) < 400, f"four slots are looked at every few minutes, not more: {made}"
 
 
+@pytest.mark.requirement("STATE-22", "STATE-23", "FAULT-117")
 def test_when_the_window_has_passed_the_slot_says_so_and_that_is_the_only_write():
     """The window is an hour here, a day by default."""
     with Cluster(settings=Settings(history_window=3600)) as cluster:

@@ -14,6 +14,7 @@ OPERATOR = "system:serviceaccount:homelab:*"
 KINDS = ["nodeclaims", "jobs", "infra.homecluster.dev/nodes", "/nodes", "*"]
 
 
+@pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("revisions", [2, 12])
 def test_a_boot_and_a_shutdown_with_reads_from_the_past_send_each_command_once(cluster, kind, revisions):
@@ -42,6 +43,7 @@ def startup_released(cluster):
     return any(write.name.endswith("-startup") for write in changed)
 
 
+@pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("moment", ["its boot begins", "its power-on was sent"])
 @pytest.mark.parametrize("revisions", [2, 12])
 def test_a_claim_withdrawn_while_reads_are_from_the_past_leaves_nothing_on(cluster, moment, revisions):

@@ -118,6 +118,7 @@ LEGAL_MOVES_TO_AN_END = {
 }
 
 
+@pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")
 @pytest.mark.parametrize("story", STORIES, ids=lambda story: story.__name__)
 @pytest.mark.matrix
 def test_a_machine_that_its_owner_takes_at_any_write_of_an_operation_is_powered_by_nobody(story):

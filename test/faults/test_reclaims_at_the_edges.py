@@ -47,6 +47,7 @@ def lead_from_it(cluster):
     cluster.restart()
 
 
+@pytest.mark.requirement("RECLAIM-21")
 @pytest.mark.usefixtures("claim")
 def test_the_manager_clears_its_own_node_and_goes_last(cluster):
     lead_from_it(cluster)
@@ -58,6 +59,7 @@ def test_the_manager_clears_its_own_node_and_goes_last(cluster):
     assert cluster.get(NodeReclaim, "m").status.phase == "Held"
 
 
+@pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
     "unfit",
     [
@@ -78,6 +80,7 @@ def test_the_only_node_that_can_run_the_manager_is_not_cleared(cluster, claim, u
     assert config(cluster) is None
 
 
+@pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.usefixtures("claim")
 def test_a_reclaim_by_hand_of_that_node_ejects_when_the_manager_has_another(cluster):
     change(cluster, "host", spec={"unschedulable": True})
@@ -90,6 +93,7 @@ def test_a_reclaim_by_hand_of_that_node_ejects_when_the_manager_has_another(clus
     cluster.until("cleared", lambda: cluster.get(Pod, "manager") is None, within=70)
 
 
+@pytest.mark.requirement("RECLAIM-18")
 def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, claim):
     pod(cluster, "slow", 600, terminationGracePeriodSeconds=600)
     cluster.unclaim(claim)
@@ -98,6 +102,7 @@ def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, cla
     cluster.until("gone", lambda: cluster.get(Pod, "slow") is None, within=5)
 
 
+@pytest.mark.requirement("RECLAIM-32")
 def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     assert config(cluster) is not None
     cluster.unclaim(claim)
@@ -105,6 +110,7 @@ def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     cluster.until("no trace", lambda: config(cluster) is None, within=30)
 
 
+@pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("written", ["/nodes/node-m", "/configmaps/"])
 def test_a_manager_that_dies_while_it_takes_the_agent_away_leaves_no_trace_of_it(cluster, written):

@@ -49,6 +49,7 @@ def held(cluster):
     return found is not None and found.status.phase == "Held"
 
 
+@pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_a_request_of_the_owner_clears_the_machine_and_leaves_it_on(workstation):
     cluster = workstation
     claim = cluster.ready()
@@ -65,6 +66,7 @@ def test_a_request_of_the_owner_clears_the_machine_and_leaves_it_on(workstation)
     assert cluster.power() == "up"
 
 
+@pytest.mark.requirement("RECLAIM-29", "RECLAIM-40")
 def test_a_machine_that_is_given_back_serves_again_without_having_been_off(workstation):
     cluster = workstation
     cluster.ready()
@@ -81,6 +83,7 @@ def test_a_machine_that_is_given_back_serves_again_without_having_been_off(works
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.requirement("RECLAIM-23")
 def test_the_schedule_of_a_reclaimed_machine_is_switched_off_once_and_says_how_it_comes_back(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, gracefulShutdownTimeout="0s")
@@ -105,6 +108,7 @@ def test_the_schedule_of_a_reclaimed_machine_is_switched_off_once_and_says_how_i
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
 
+@pytest.mark.requirement("RECLAIM-41")
 def test_whose_program_still_runs_is_ejected_again_and_returns_later_each_time(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -120,6 +124,7 @@ def test_whose_program_still_runs_is_ejected_again_and_returns_later_each_time(w
     assert 110 <= waits[2] < 135
 
 
+@pytest.mark.requirement("RECLAIM-53")
 def test_a_return_in_which_the_manager_dies_is_counted_all_the_same(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -151,6 +156,7 @@ def test_who_gives_the_machine_back_themselves_need_not_wait_the_next_time(works
         assert cluster.until("back", lambda: reclaim(cluster) is None, within=600) < 15
 
 
+@pytest.mark.requirement("RECLAIM-49")
 def test_git_gives_nothing_back_that_a_hand_took(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -165,6 +171,7 @@ def test_git_gives_nothing_back_that_a_hand_took(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-54")
 def test_who_presses_the_button_of_their_own_machine_keeps_it(workstation):
     cluster = workstation
     claim = cluster.ready()
@@ -268,6 +275,7 @@ def going_off(cluster):
     ask(cluster)
 
 
+@pytest.mark.requirement("RECLAIM-7", "RECLAIM-36")
 @pytest.mark.parametrize(
     "reached",
     [pending, about_to_start, booting, at_the_gate, draining, about_to_go_off, going_off],
@@ -309,6 +317,7 @@ def asked(cluster):
     return names.ANNOTATION_RECLAIM_REQUESTED in cluster.node().metadata.annotations
 
 
+@pytest.mark.requirement("RECLAIM-26")
 def test_who_asks_again_gets_the_machine_once_and_keeps_it(workstation):
     cluster = workstation
     cluster.ready()
@@ -328,6 +337,7 @@ def test_who_asks_again_gets_the_machine_once_and_keeps_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-50")
 def test_who_asks_while_the_machine_returns_has_it(workstation):
     cluster = workstation
     cluster.ready()
@@ -344,6 +354,7 @@ def test_who_asks_while_the_machine_returns_has_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-50")
 def test_who_gives_the_machine_back_while_it_is_cleared_has_it_cleared_and_returned(workstation):
     cluster = workstation
     cluster.ready()
@@ -358,6 +369,7 @@ def test_who_gives_the_machine_back_while_it_is_cleared_has_it_cleared_and_retur
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-9")
 def test_nothing_that_a_request_says_keeps_it_from_being_followed(workstation):
     cluster = workstation
     cluster.ready()
@@ -382,6 +394,7 @@ def test_nothing_that_a_request_says_keeps_it_from_being_followed(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-27")
 def test_who_opts_out_while_the_machine_is_cleared_still_gets_it(workstation):
     cluster = workstation
     cluster.ready()
@@ -394,6 +407,7 @@ def test_who_opts_out_while_the_machine_is_cleared_still_gets_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-8")
 def test_a_request_that_the_caches_do_not_show_keeps_the_machine_on(workstation):
     cluster = workstation
     claim = cluster.ready()
@@ -410,6 +424,7 @@ def test_a_request_that_the_caches_do_not_show_keeps_the_machine_on(workstation)
 # --- what goes, or comes, meanwhile -----------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("RECLAIM-38")
 def test_a_slot_that_is_deleted_while_its_owner_asks_leaves_them_the_machine(workstation):
     cluster = workstation
     cluster.ready()
@@ -425,6 +440,7 @@ def test_a_slot_that_is_deleted_while_its_owner_asks_leaves_them_the_machine(wor
     assert not [taint for taint in cluster.node().spec.taints if taint.key.startswith(names.GROUP)]
 
 
+@pytest.mark.requirement("RECLAIM-27")
 def test_a_schedule_that_is_deleted_while_the_machine_is_cleared_leaves_it_with_its_owner(cluster):
     cluster.machine()
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, killIfCommands=["steam"])
@@ -440,6 +456,7 @@ def test_a_schedule_that_is_deleted_while_the_machine_is_cleared_leaves_it_with_
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-29")
 def test_a_new_node_object_of_a_held_machine_is_closed_as_well(workstation):
     cluster = workstation
     cluster.ready()
@@ -472,6 +489,7 @@ def test_a_power_job_that_comes_after_the_machine_was_cleared_goes_too(workstati
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("RECLAIM-39")
 def test_a_reclaim_that_is_older_than_its_slot_holds_it_from_the_first_moment(cluster):
     cluster.machine(on=True, declare=False)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
@@ -483,6 +501,7 @@ def test_a_reclaim_that_is_older_than_its_slot_holds_it_from_the_first_moment(cl
     assert cluster.commands() == []
 
 
+@pytest.mark.requirement("RECLAIM-11")
 def test_a_request_on_a_control_plane_node_is_refused_and_taken_off(workstation):
     cluster = workstation
     claim = cluster.ready()
@@ -496,6 +515,7 @@ def test_a_request_on_a_control_plane_node_is_refused_and_taken_off(workstation)
     assert "NodeProtected" in cluster.reasons("node-m")
 
 
+@pytest.mark.requirement("RECLAIM-31")
 def test_the_agent_is_where_a_machine_may_be_asked_for_and_nowhere_else(workstation):
     cluster = workstation
     cluster.namespace(names.AGENT_NAMESPACE)
@@ -523,6 +543,7 @@ def test_the_agent_is_where_a_machine_may_be_asked_for_and_nowhere_else(workstat
 # --- the commands -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("RECLAIM-40")
 @pytest.mark.parametrize("keep_disabled", [False, True])
 def test_the_commands_take_a_machine_and_return_it_with_its_schedule(workstation, monkeypatch, capsys, keep_disabled):
     cluster = workstation
@@ -549,6 +570,7 @@ def test_the_commands_take_a_machine_and_return_it_with_its_schedule(workstation
 # --- the Job by which a machine leaves --------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("RECLAIM-28")
 @pytest.mark.parametrize(("code", "runs", "status"), [(0, 1, "True"), (1, 3, "False")])
 def test_a_machine_leaves_its_cluster_by_the_job_of_its_slot_which_is_tried_three_times(cluster, code, runs, status):
     cluster.script("leave", "m", sends=0, code=code)
@@ -566,6 +588,7 @@ def test_a_machine_leaves_its_cluster_by_the_job_of_its_slot_which_is_tried_thre
 # --- the power button -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("RECLAIM-55")
 def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back(workstation):
     cluster = workstation
     cluster.run(5)
@@ -580,6 +603,7 @@ def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.requirement("RECLAIM-57")
 def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "12:00", "to": "18:00"}]})
@@ -595,6 +619,7 @@ def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.requirement("RECLAIM-56")
 @pytest.mark.parametrize("ready", [True, False])
 def test_a_machine_that_was_on_before_its_window_stays_on_after_it(workstation, ready):
     """Also when its node is not Ready at the end: its kubelet speaks, so somebody may sit there."""

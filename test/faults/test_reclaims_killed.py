@@ -74,6 +74,7 @@ def dying_at(cluster, number, done):
     return struck
 
 
+@pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("part", ["taken", "given back"])
 @pytest.mark.matrix
 def test_a_manager_that_dies_at_any_write_leaves_no_half_of_it(cluster, part):

@@ -62,6 +62,7 @@ def shutting_down(cluster):
     cluster.until("in its grace", lambda: cluster.sm().status.phase == "ShuttingDown")
 
 
+@pytest.mark.requirement("RECLAIM-22")
 @pytest.mark.parametrize("reached", [waiting, active, shutting_down], ids=lambda reached: reached.__name__)
 def test_whether_its_machine_waits_serves_or_leaves_the_schedule_ends_switched_off_at_once(workstation, reached):
     cluster = workstation
@@ -78,6 +79,7 @@ def test_whether_its_machine_waits_serves_or_leaves_the_schedule_ends_switched_o
     assert any("process-match: steam" in entry.message for entry in told)
 
 
+@pytest.mark.requirement("RECLAIM-24")
 def test_the_next_window_does_not_take_the_machine_again(workstation):
     cluster = workstation
     scheduled(cluster, {"windows": [{"from": "09:00", "to": "09:30"}, {"from": "10:00", "to": "18:00"}]})
@@ -89,6 +91,7 @@ def test_the_next_window_does_not_take_the_machine_again(workstation):
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
 
+@pytest.mark.requirement("RECLAIM-48")
 def test_who_enables_the_schedule_outside_its_window_has_it_waiting_for_the_next_one(workstation):
     cluster = workstation
     scheduled(cluster, {"windows": [{"from": "09:00", "to": "09:10"}, {"from": "10:00", "to": "18:00"}]})
@@ -103,6 +106,7 @@ def test_who_enables_the_schedule_outside_its_window_has_it_waiting_for_the_next
     assert serves(cluster)
 
 
+@pytest.mark.requirement("RECLAIM-6")
 @pytest.mark.parametrize("said", ["false", "True", "1", ""])
 def test_anything_but_the_literal_true_is_no_request(workstation, said):
     cluster = workstation
@@ -113,6 +117,7 @@ def test_anything_but_the_literal_true_is_no_request(workstation, said):
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.requirement("RECLAIM-16")
 def test_a_request_on_one_machine_takes_no_other(workstation):
     cluster = workstation
     cluster.machine("other", slot={"killIfCommands": ["steam"]})
@@ -125,6 +130,7 @@ def test_a_request_on_one_machine_takes_no_other(workstation):
     assert not cluster.node("other").spec.unschedulable
 
 
+@pytest.mark.requirement("RECLAIM-42")
 def test_a_return_that_waits_says_so(workstation):
     cluster = workstation
     scheduled(cluster)
@@ -138,6 +144,7 @@ def test_a_return_that_waits_says_so(workstation):
     assert [one.reason for one in cluster.sm().status.conditions if one.type == "Scheduled"] == ["ReturnSpaced"]
 
 
+@pytest.mark.requirement("SCHEDULE-26")
 def test_the_window_of_a_schedule_that_does_not_have_the_slot_takes_the_machine_from_nobody(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
@@ -149,6 +156,7 @@ def test_the_window_of_a_schedule_that_does_not_have_the_slot_takes_the_machine_
     assert "MachineReturned" not in cluster.reasons()
 
 
+@pytest.mark.requirement("RECLAIM-3")
 def test_a_stored_pattern_that_admission_would_refuse_reaches_no_agent(cluster):
     cluster.namespace(names.AGENT_NAMESPACE)
     cluster.machine(slot={"killIfCommands": ["argv: ", "steam"]})

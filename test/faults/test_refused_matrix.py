@@ -297,6 +297,7 @@ def writes(right):
     return [methods[verb] for verb in right.verbs if verb in methods]
 
 
+@pytest.mark.requirement("CHANGE-14")
 def test_every_write_that_an_operation_may_make_is_refused_here():
     rights = [right for right in RIGHTS if right.scope in {Scope.POOLS, Scope.CLUSTER}]
     asked = [entry for entry, _ in REQUESTS.values()]
@@ -318,6 +319,7 @@ def given_back_by_its_owner(cluster):
     cluster.client.delete(NodeReclaim, "m", "lab")
 
 
+@pytest.mark.requirement("FIELD-166")
 @pytest.mark.parametrize("case", cases(), ids=str)
 @pytest.mark.matrix
 def test_a_refusal_is_said_costs_nothing_and_heals(cluster, case):

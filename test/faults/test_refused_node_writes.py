@@ -19,6 +19,7 @@ def frozen(cluster, *verbs, code=403):
         cluster.plane.server.faults.add(fault)
 
 
+@pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 500])
 def test_a_gate_whose_writes_are_refused_ends_at_its_time_with_the_servers_words(cluster, code):
     cluster.machine()
@@ -57,6 +58,7 @@ def test_a_gate_whose_last_write_is_refused_says_so_and_opens_when_it_is_not_any
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
 
 
+@pytest.mark.requirement("FIELD-154")
 @pytest.mark.parametrize("force", [True, False])
 def test_a_withdrawn_claim_whose_node_cannot_be_changed_ends_with_its_machine_off(cluster, force):
     cluster.group(drain={"timeout": "1m", "force": force})
@@ -72,6 +74,7 @@ def test_a_withdrawn_claim_whose_node_cannot_be_changed_ends_with_its_machine_of
     assert cluster.node() is not None
 
 
+@pytest.mark.requirement("FIELD-154")
 def test_a_boot_goes_on_over_an_old_node_object_that_cannot_be_deleted(cluster):
     cluster.machine()
     claim = cluster.ready()

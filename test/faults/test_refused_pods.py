@@ -41,6 +41,7 @@ def held(cluster):
     return {c.type for c in cluster.slot().status.conditions if c.status == "True"}
 
 
+@pytest.mark.requirement("FAULT-76", "FIELD-162")
 def test_a_boot_whose_pod_is_refused_says_so_within_half_a_minute_and_is_tried_again_until_it_heals(cluster, words):
     cluster.machine()
     refuse_pods(cluster, words)
@@ -103,6 +104,7 @@ def test_a_claim_withdrawn_while_its_pods_are_refused_ends_without_any_command(c
     assert refused(cluster.slot()) == ""
 
 
+@pytest.mark.requirement("FAULT-76", "FIELD-162")
 @pytest.mark.parametrize("asked", ["by a claim's end", "by nobody's claim"])
 @pytest.mark.matrix
 def test_a_shutdown_whose_pod_is_refused_is_taken_back_and_tried_again_until_it_heals(cluster, words, asked):

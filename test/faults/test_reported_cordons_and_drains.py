@@ -22,6 +22,7 @@ def locked(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
+@pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
 @pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
 def test_a_lock_whose_owner_is_gone_is_taken_over_when_it_ends_and_not_before(cluster, kind):
     cluster.machine()
@@ -37,6 +38,7 @@ def test_a_lock_whose_owner_is_gone_is_taken_over_when_it_ends_and_not_before(cl
     assert locked(cluster) == set()
 
 
+@pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
 def test_a_lock_of_the_leader_before_is_taken_over_at_once(cluster):
     cluster.machine()
     cluster.run(1)
@@ -46,6 +48,7 @@ def test_a_lock_of_the_leader_before_is_taken_over_at_once(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-160", "FIELD-88")
 def test_a_shutdown_that_is_called_off_takes_its_cordon_back_before_its_lock(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -66,6 +69,7 @@ def test_a_shutdown_that_is_called_off_takes_its_cordon_back_before_its_lock(clu
     assert locked(cluster) == set()
 
 
+@pytest.mark.requirement("FIELD-89")
 @pytest.mark.parametrize("change", ["claimed again", "still unwanted"])
 def test_an_operator_that_died_after_its_cordon_knows_that_the_cordon_is_its_own(cluster, change):
     cluster.machine()
@@ -89,6 +93,7 @@ def test_an_operator_that_died_after_its_cordon_knows_that_the_cordon_is_its_own
         assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("CLAIM-67", "CLAIM-235", "FIELD-91")
 def test_a_cordon_that_an_administrator_set_during_a_boot_keeps_the_gate_shut_until_it_is_lifted(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -103,6 +108,7 @@ def test_a_cordon_that_an_administrator_set_during_a_boot_keeps_the_gate_shut_un
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
 
 
+@pytest.mark.requirement("CLAIM-84", "CLAIM-155", "STATE-130")
 def test_a_foreign_cordon_that_stays_fails_the_boot_and_is_not_lifted_by_it(cluster):
     cluster.machine()
     cluster.group(deleteNodeObjects=False)
@@ -117,6 +123,7 @@ def test_a_foreign_cordon_that_stays_fails_the_boot_and_is_not_lifted_by_it(clus
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
+@pytest.mark.requirement("FIELD-92")
 @pytest.mark.parametrize("drained", [False, True])
 def test_a_person_may_cordon_and_drain_a_ready_machine_and_nothing_of_ours_interferes(cluster, drained):
     cluster.machine()
@@ -138,6 +145,7 @@ def test_a_person_may_cordon_and_drain_a_ready_machine_and_nothing_of_ours_inter
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.requirement("FAULT-79", "FIELD-93")
 def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -157,6 +165,7 @@ def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
 
 
+@pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_a_node_object_that_is_kept_comes_back_without_our_marks(cluster):
     cluster.group(deleteNodeObjects=False)
     cluster.machine()
@@ -190,6 +199,7 @@ def test_a_kubelet_that_runs_without_a_node_object_fails_one_boot_and_serves_the
     assert [str(entry.phase) for entry in cluster.claims() if entry.live] == ["ready"]
 
 
+@pytest.mark.requirement("STATE-39", "FIELD-95")
 def test_pods_of_a_dead_machine_with_a_full_budget_do_not_hold_its_claim(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -202,6 +212,7 @@ def test_pods_of_a_dead_machine_with_a_full_budget_do_not_hold_its_claim(cluster
     assert cluster.power() == "off"
 
 
+@pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
 @pytest.mark.parametrize("force", [True, False])
 @pytest.mark.parametrize("what", ["claim", "slot"])
 def test_a_budget_that_never_allows_an_eviction_holds_a_machine_no_longer_than_the_pool_says(cluster, force, what):
@@ -222,6 +233,7 @@ def test_a_budget_that_never_allows_an_eviction_holds_a_machine_no_longer_than_t
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-97")
 def test_an_api_error_during_a_drain_is_no_drain_that_is_done(cluster):
     cluster.machine()
     claim = cluster.ready()

@@ -39,6 +39,7 @@ def deletes(cluster, pod):
     return found
 
 
+@pytest.mark.requirement("RECLAIM-20", "FIELD-182")
 def test_nobody_is_told_that_a_machine_is_off_which_was_cleared_and_runs_on(cluster):
     cluster.machine(slot={"killIfCommands": ["steam"]})
     cluster.ready()
@@ -55,6 +56,7 @@ def test_nobody_is_told_that_a_machine_is_off_which_was_cleared_and_runs_on(clus
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("FIELD-183")
 def test_a_pod_has_a_second_for_its_mounts_and_is_gone_when_its_kubelet_says_so(cluster):
     cluster.machine(slot={"killIfCommands": ["steam"]})
     cluster.ready()
@@ -66,6 +68,7 @@ def test_a_pod_has_a_second_for_its_mounts_and_is_gone_when_its_kubelet_says_so(
     assert [grace for _, grace in asked] == [1]
 
 
+@pytest.mark.requirement("FIELD-183")
 def test_a_pod_whose_kubelet_hangs_goes_without_a_grace_only_ten_seconds_after_its_end(cluster):
     cluster.machine(slot={"killIfCommands": ["steam"]})
     cluster.ready()
@@ -79,6 +82,7 @@ def test_a_pod_whose_kubelet_hangs_goes_without_a_grace_only_ten_seconds_after_i
     assert second[0] - first[0] >= 11
 
 
+@pytest.mark.requirement("FIELD-185")
 def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_says_anew(cluster):
     cluster.group(deleteNodeObjects=False)
     cluster.machine()
@@ -98,6 +102,7 @@ def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_s
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.requirement("RECLAIM-19")
 def test_how_long_a_pod_may_outstay_its_end_is_a_setting(cluster):
     cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})
     cluster.restart()

@@ -11,6 +11,7 @@ from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox.kubelet.node_agent import NodeSpec
 
 
+@pytest.mark.requirement("CLAIM-210", "FIELD-21")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_a_machine_that_ran_before_its_slot_existed_is_adopted_or_switched_off_by_the_stated_rule(cluster, adopt):
     cluster.group(adoptRunningMachines=adopt)
@@ -30,6 +31,7 @@ def test_a_machine_that_ran_before_its_slot_existed_is_adopted_or_switched_off_b
         assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.requirement("FAULT-90", "FIELD-16")
 @pytest.mark.parametrize("foreign", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
 def test_a_node_of_nobody_answers_no_group_whatever_its_provider_id_and_pods_still_get_a_machine(cluster, foreign):
     cluster.machine()
@@ -39,6 +41,7 @@ def test_a_node_of_nobody_answers_no_group_whatever_its_provider_id_and_pods_sti
     assert cluster.increase()
 
 
+@pytest.mark.requirement("FIELD-14")
 def test_every_instance_is_named_by_its_nodes_own_id_and_finds_its_group(cluster):
     cluster.machine("a", provider_id="k3s://node-a")
     cluster.machine("b")
@@ -52,6 +55,7 @@ def test_every_instance_is_named_by_its_nodes_own_id_and_finds_its_group(cluster
     assert all(pool.group_of(NodeRef(one, one)) is not None for one in ids)
 
 
+@pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_a_machine_that_is_refused_by_the_cluster_is_told_apart_from_one_that_never_came_on(cluster):
     cluster.machine(join_refused=True)
     cluster.keep_asking(1, 1500)
@@ -61,6 +65,7 @@ def test_a_machine_that_is_refused_by_the_cluster_is_told_apart_from_one_that_ne
     assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
 
 
+@pytest.mark.requirement("FIELD-99")
 def test_a_second_machine_under_the_same_name_makes_nobody_believe_that_the_first_is_off(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -76,6 +81,7 @@ def test_a_second_machine_under_the_same_name_makes_nobody_believe_that_the_firs
     assert cluster.node() is not None
 
 
+@pytest.mark.requirement("FAULT-64", "FIELD-100")
 @pytest.mark.parametrize("kept", [False, True])
 def test_a_node_left_by_an_earlier_machine_never_confuses_the_autoscaler(cluster, kept):
     cluster.group(deleteNodeObjects=not kept)
@@ -95,6 +101,7 @@ def test_a_node_left_by_an_earlier_machine_never_confuses_the_autoscaler(cluster
     assert cluster.commands() == ["on", "off"] * 2
 
 
+@pytest.mark.requirement("FIELD-103")
 def test_the_end_of_a_superseded_claim_leaves_the_machine_of_its_successor_alone(cluster):
     cluster.machine()
     old = cluster.ready()
@@ -110,6 +117,7 @@ def test_the_end_of_a_superseded_claim_leaves_the_machine_of_its_successor_alone
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.requirement("CLAIM-183", "FIELD-106")
 @pytest.mark.parametrize("what", ["scale-down", "slot"])
 def test_a_node_object_goes_only_after_its_machine_is_off(cluster, what):
     """Deleting a node says that its pods are gone: a stateful one would run twice if the machine still did."""
@@ -132,6 +140,7 @@ def test_a_node_object_goes_only_after_its_machine_is_off(cluster, what):
     assert gone == ["off"]
 
 
+@pytest.mark.requirement("STATE-102", "FIELD-107")
 def test_a_node_that_was_deleted_and_comes_back_within_the_grace_costs_nothing(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -162,6 +171,7 @@ def _shared(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.SHARED_PROVIDER_ID)
 
 
+@pytest.mark.requirement("FIELD-19")
 def test_two_machines_whose_kubelets_say_one_provider_id_serve_on_and_both_slots_say_so(cluster):
     for name in ("a", "b"):
         cluster.machine(name, provider_id="vsphere://")

@@ -48,6 +48,7 @@ def ask_for_a_pass(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {"example.org/pass": at}}}))
 
 
+@pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
 @pytest.mark.parametrize("truth", ["off", "ready", "draining"])
 def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
     """Whatever a slot is made to say, the same commands follow as if it had told the truth; the next pass tells it."""
@@ -76,6 +77,7 @@ def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
         cluster.ready()
 
 
+@pytest.mark.requirement("CLAIM-232", "STATE-14")
 def test_a_pools_report_that_lies_moves_no_machine_and_is_put_right(cluster):
     cluster.machine("a")
     cluster.machine("b")
@@ -90,6 +92,7 @@ def test_a_pools_report_that_lies_moves_no_machine_and_is_put_right(cluster):
     assert (cluster.commands("a"), cluster.commands("b")) == (["on"], [])
 
 
+@pytest.mark.requirement("STATE-25")
 def test_a_slot_that_was_never_used_reports_itself_off_in_its_first_pass(cluster):
     cluster.machine()
     cluster.run(1)
@@ -100,6 +103,7 @@ def test_a_slot_that_was_never_used_reports_itself_off_in_its_first_pass(cluster
     assert (status.activations_total, status.activations_last24_h) == (0, 0)
 
 
+@pytest.mark.requirement("CLAIM-12", "STATE-10", "STATE-17", "STATE-150")
 def test_a_life_is_told_in_order_by_ring_counts_and_times_and_is_there_when_everything_else_is_gone(cluster):
     cluster.machine()
     cluster.run(1)
@@ -144,6 +148,7 @@ def marks(cluster):
     return found
 
 
+@pytest.mark.requirement("STATE-150")
 def test_a_failed_claims_digest_keeps_its_deadline(cluster):
     cluster.machine(power_on="lie")
     claim = cluster.claim()
@@ -158,6 +163,7 @@ def test_a_failed_claims_digest_keeps_its_deadline(cluster):
 # --- two writers --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-187", "STATE-10", "STATE-31", "STATE-132")
 def test_observed_power_and_the_report_that_follows_from_it_are_one_write(cluster):
     cluster.machine()
     cluster.run(1)
@@ -178,6 +184,7 @@ def test_observed_power_and_the_report_that_follows_from_it_are_one_write(cluste
     assert turns[2:] == [["draining", "off", "off"], ["off", "on", "draining"]]
 
 
+@pytest.mark.requirement("CLAIM-189", "STATE-131")
 def test_without_any_further_word_of_the_node_the_gate_reports_the_machine_that_it_opened_for(cluster):
     """The slot still records the machine as off when the gate answers: its own read of the node outranks that."""
     cluster.machine()
@@ -199,6 +206,7 @@ class _Deaf:
         return Result()
 
 
+@pytest.mark.requirement("CLAIM-188", "STATE-133")
 def test_a_claim_that_ends_with_nobody_at_the_node_is_reported_by_the_pass_over_its_slot(cluster):
     """No node object exists, so no event of one comes: the pass that reads the end is the only witness."""
     cluster.machine()
@@ -215,6 +223,7 @@ def test_a_claim_that_ends_with_nobody_at_the_node_is_reported_by_the_pass_over_
     assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.requirement("CLAIM-188", "STATE-134")
 def test_a_pass_with_an_older_view_of_the_node_does_not_write_over_what_was_observed(cluster):
     """The machine is seen going off; a pass of an old view, in which it still is on, has nothing to report."""
     cluster.machine()
@@ -236,6 +245,7 @@ def test_a_pass_with_an_older_view_of_the_node_does_not_write_over_what_was_obse
     assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.requirement("STATE-135")
 @pytest.mark.parametrize("writer", ["slot", "observation"])
 def test_a_report_that_was_refused_is_made_again_though_no_event_follows(cluster, writer):
     """Nobody else writes anything: without a wish of its own the next look would come five minutes later."""
@@ -255,6 +265,7 @@ def test_a_report_that_was_refused_is_made_again_though_no_event_follows(cluster
 # --- a pool -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("CLAIM-232", "STATE-26")
 def test_a_pool_reports_its_sizes_its_health_and_its_last_change_of_size(cluster):
     cluster.run(1)
     assert cluster.get(Group, "pool").status.health == "unknown", "a pool without slots"
@@ -303,6 +314,7 @@ WRITTEN = {
 """What the operator changes of objects that are there: by kind, the beginnings of paths."""
 
 
+@pytest.mark.requirement("STATE-7", "STATE-45")
 def test_a_life_changes_these_fields_and_no_others_and_leaves_no_state_on_the_slot(cluster):
     """A boot that fails, one that serves, a node that is drained, a machine that a hand switched on."""
     cluster.group(nodeTaints=[{"key": "example.org/pool", "effect": "NoSchedule"}])

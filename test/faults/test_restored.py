@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1")]
 
 
 def restore_after_an_hour(cluster, backup):

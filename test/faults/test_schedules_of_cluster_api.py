@@ -38,6 +38,7 @@ def test_it_says_when_its_machine_was_asked_for(site):
     assert site.sm("web").status.last_scheduled_time == begun
 
 
+@pytest.mark.requirement("RECLAIM-11")
 def test_a_machine_with_a_control_plane_role_is_refused_to_its_owner(site):
     site.serve()
     site.mark(labels={"node-role.kubernetes.io/control-plane": ""})
@@ -49,6 +50,7 @@ def test_a_machine_with_a_control_plane_role_is_refused_to_its_owner(site):
     assert {said.kind for said in site.said if said.reason == "NodeProtected"} == {"CoreNode", "ScheduledMachine"}
 
 
+@pytest.mark.requirement("RECLAIM-21")
 def test_a_manager_on_the_machine_goes_when_all_else_is_sent(site):
     site.assembly = replace(site.assembly, own_node="web", own_pod="lab/manager")
     site.restart()
@@ -62,6 +64,7 @@ def test_a_manager_on_the_machine_goes_when_all_else_is_sent(site):
     assert site.kinds.machine not in site.parts()
 
 
+@pytest.mark.requirement("RECLAIM-46")
 @pytest.mark.parametrize("end", ["returns", "deleted"])
 def test_a_node_that_outlives_a_reclaim_is_closed_until_its_schedule_returns_or_goes(site, end):
     site.serve(nodes_stay=True)
@@ -76,6 +79,7 @@ def test_a_node_that_outlives_a_reclaim_is_closed_until_its_schedule_returns_or_
     assert names.TAINT_RECLAIMED not in [taint.key for taint in site.web.spec.taints]
 
 
+@pytest.mark.requirement("RECLAIM-32")
 def test_the_agent_leaves_a_node_that_outlives_its_schedule(site):
     site.serve(nodes_stay=True)
     assert site.watched()
@@ -84,6 +88,7 @@ def test_the_agent_leaves_a_node_that_outlives_its_schedule(site):
     site.until("no trace", lambda: site.sm("web") is None and not site.watched(), within=60)
 
 
+@pytest.mark.requirement("RECLAIM-13")
 def test_a_request_for_a_machine_that_is_also_a_slot_is_the_slots(site):
     site.serve()
     site.client.create_json(Node, site.slot_body("m", kubernetesNodeName="web", killIfCommands=["steam"]), "lab")
@@ -98,6 +103,7 @@ def test_a_request_for_a_machine_that_is_also_a_slot_is_the_slots(site):
     assert site.operator.client.transport.writes[before:] == []
 
 
+@pytest.mark.requirement("RECLAIM-45")
 def test_a_return_by_hand_forgets_the_returns_before_it(site):
     site.serve()
     for marks, returns in (({}, 1), ({ANNOTATION_RECLAIM_DISABLED: None}, 0)):
@@ -108,6 +114,7 @@ def test_a_return_by_hand_forgets_the_returns_before_it(site):
         assert site.sm("web").status.reclaim.returns == returns
 
 
+@pytest.mark.requirement("RECLAIM-14")
 def test_the_command_takes_no_namesake_of_a_node_in_another_cluster(site):
     elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host"}}}
     with pytest.raises(CommandError, match="is not in the cluster"):
@@ -126,6 +133,7 @@ def test_the_kill_switch_ends_the_drain_of_a_schedule_that_is_deleted(site):
     site.until("gone", lambda: site.sm("web") is None, within=40)
 
 
+@pytest.mark.requirement("SCHEDULE-49")
 def test_the_kill_switch_closes_a_node_that_outlives_its_machine(site):
     site.serve(nodes_stay=True)
     site.schedule("web", killSwitch=True)
@@ -149,6 +157,7 @@ def by_annotation(site):
     )
 
 
+@pytest.mark.requirement("RECLAIM-49")
 @pytest.mark.parametrize("give_back", [by_command, by_annotation])
 def test_git_gives_nothing_back_that_a_hand_took(site, give_back):
     site.serve(nodes_stay=True)
@@ -164,6 +173,7 @@ def test_git_gives_nothing_back_that_a_hand_took(site, give_back):
     assert not site.sm("web").status.reclaim.by_hand
 
 
+@pytest.mark.requirement("RECLAIM-42")
 def test_a_return_that_waits_says_so_and_a_person_can_end_the_wait(site):
     site.serve()
     for _ in range(2):
@@ -179,6 +189,7 @@ def test_a_return_that_waits_says_so_and_a_person_can_end_the_wait(site):
     assert not site.sm("web").metadata.annotations
 
 
+@pytest.mark.requirement("RECLAIM-43")
 def test_a_return_while_the_machine_is_cleared_is_not_undone(site):
     site.serve()
     site.ask()
@@ -189,11 +200,13 @@ def test_a_return_while_the_machine_is_cleared_is_not_undone(site):
     site.until("back", site.serves, within=60)
 
 
+@pytest.mark.requirement("RECLAIM-33")
 def test_patterns_without_an_agent_are_told(site):
     site.serve(agents=False)
     assert "AgentNotInstalled" in site.reasons("web")
 
 
+@pytest.mark.requirement("RECLAIM-33")
 def test_who_opts_out_between_windows_is_rid_of_the_agent_at_once(site):
     site.serve(nodes_stay=True)
     site.schedule("web", schedule={"hoursOfDay": ["3"]})
@@ -203,6 +216,7 @@ def test_who_opts_out_between_windows_is_rid_of_the_agent_at_once(site):
     site.until("no trace", lambda: not site.watched(), within=2)
 
 
+@pytest.mark.requirement("RECLAIM-44")
 def test_explain_says_why_the_machine_is_out_and_how_it_comes_back(site, monkeypatch, capsys):
     monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((site.client, "lab", site.clock)))
 

@@ -64,6 +64,7 @@ def at_rest(cluster):
     return cluster.power() == "off" and not cluster.claims()
 
 
+@pytest.mark.requirement("SCHEDULE-8")
 def test_a_machine_joins_when_its_window_opens_and_leaves_when_it_closes(workstation):
     cluster = workstation
     assert phase(cluster) == "Inactive"
@@ -94,6 +95,7 @@ def test_a_manager_that_slept_into_a_window_opens_it_as_soon_as_it_hears_the_tim
     assert [str(claim.spec.call) for claim in live(cluster)] == ["Schedule"]
 
 
+@pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
     cluster = serving
     cluster.clock_at("09:20")
@@ -109,6 +111,7 @@ def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_drain_brings_the_machine_back(serving):
     cluster = serving
     cluster.clock_at("09:20")
@@ -119,6 +122,7 @@ def test_a_window_that_opens_again_in_the_drain_brings_the_machine_back(serving)
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33")
 def test_a_schedule_that_is_switched_off_ends_the_machine_with_its_grace(serving):
     cluster = serving
     cluster.schedule(schedule={"enabled": False})
@@ -130,6 +134,7 @@ def test_a_schedule_that_is_switched_off_ends_the_machine_with_its_grace(serving
     assert cluster.commands()[:3] == ["on", "off", "on"]
 
 
+@pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-31")
 def test_the_kill_switch_ends_the_machine_at_once_and_keeps_it_away(serving):
     cluster = serving
     cluster.pod("work")
@@ -144,6 +149,7 @@ def test_the_kill_switch_ends_the_machine_at_once_and_keeps_it_away(serving):
     cluster.until("back", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
 
 
+@pytest.mark.requirement("SCHEDULE-24")
 def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(serving):
     cluster = serving
     (claim,) = live(cluster)
@@ -156,6 +162,7 @@ def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(servi
     cluster.until("back", lambda: phase(cluster) == "Active")
 
 
+@pytest.mark.requirement("SCHEDULE-13")
 def test_a_schedule_that_is_deleted_takes_its_own_claim_with_it(serving):
     cluster = serving
     cluster.client.delete(type(cluster.sm()), "hours", "lab")
@@ -165,6 +172,7 @@ def test_a_schedule_that_is_deleted_takes_its_own_claim_with_it(serving):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("SCHEDULE-13")
 def test_a_schedule_that_is_deleted_leaves_claims_of_others_alone(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -177,6 +185,7 @@ def test_a_schedule_that_is_deleted_leaves_claims_of_others_alone(cluster):
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.requirement("SCHEDULE-20")
 def test_on_demand_a_window_only_lets_others_ask(cluster):
     cluster.machine()
     cluster.schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
@@ -194,6 +203,7 @@ def test_on_demand_a_window_only_lets_others_ask(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("SCHEDULE-27")
 def test_of_two_schedules_of_a_slot_the_older_one_has_it_and_the_other_inherits(workstation):
     cluster = workstation
     cluster.schedule("other", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
@@ -213,6 +223,7 @@ def test_the_kill_switch_of_a_schedule_that_does_not_have_the_slot_ends_nothing(
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_a_manager_that_was_away_at_the_end_of_a_window_counts_the_grace_from_there(serving):
     cluster = serving
     cluster.kill()
@@ -225,6 +236,7 @@ def test_a_manager_that_was_away_at_the_end_of_a_window_counts_the_grace_from_th
     assert not live(cluster)
 
 
+@pytest.mark.requirement("SCHEDULE-38")
 @pytest.mark.parametrize(
     ("slot", "reason"),
     [({"paused": True}, "SlotPaused"), ({"kubernetesNodeName": "node-other"}, "SlotInvalid")],
@@ -242,6 +254,7 @@ def test_a_slot_that_cannot_be_claimed_says_why_and_is_claimed_when_it_can(clust
     cluster.until("served", lambda: phase(cluster) == "Active")
 
 
+@pytest.mark.requirement("SCHEDULE-12", "SCHEDULE-31")
 def test_a_schedule_that_cannot_be_read_neither_begins_nor_ends_anything(serving):
     cluster = serving
     cluster.schedule(schedule={"timezone": "Europe/Nowhere"})
@@ -264,6 +277,7 @@ def test_a_manager_that_dies_with_its_claim_just_made_still_says_when_it_was_ask
     assert cluster.sm().status.last_scheduled_time == claim.spec.requested_at
 
 
+@pytest.mark.requirement("SCHEDULE-3")
 def test_a_machine_that_serves_costs_no_request_that_writes(serving):
     cluster = serving
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -274,6 +288,7 @@ def test_a_machine_that_serves_costs_no_request_that_writes(serving):
     assert sent[before:] == []
 
 
+@pytest.mark.requirement("SCHEDULE-32")
 @pytest.mark.parametrize(
     ("change", "lasting"),
     [
@@ -305,6 +320,7 @@ FORGED = {
 }
 
 
+@pytest.mark.requirement("SCHEDULE-34")
 @pytest.mark.parametrize("forged", FORGED.values(), ids=FORGED)
 def test_a_status_that_somebody_else_writes_keeps_no_machine_on_and_touches_no_other(serving, forged):
     cluster = serving
@@ -321,6 +337,7 @@ def test_a_status_that_somebody_else_writes_keeps_no_machine_on_and_touches_no_o
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.requirement("SCHEDULE-39")
 def test_a_grace_that_cannot_be_read_is_five_minutes_and_holds_no_machine(serving):
     cluster = serving
     cluster.schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
@@ -332,6 +349,7 @@ def test_a_grace_that_cannot_be_read_is_five_minutes_and_holds_no_machine(servin
     cluster.until("at rest", lambda: at_rest(cluster))
 
 
+@pytest.mark.requirement("SCHEDULE-43")
 def test_a_finalizer_that_somebody_adds_at_the_same_moment_is_not_lost(cluster):
     cluster.machine()
     of_others = "example.com/backup"
@@ -359,6 +377,7 @@ def override(cluster, text):
     cluster.client.patch(ScheduledMachine, "hours", "lab", patch)
 
 
+@pytest.mark.requirement("SCHEDULE-5")
 def test_a_window_that_somebody_opens_for_once_is_open_until_they_said(workstation):
     cluster = workstation
     override(cluster, "2026-03-04T09:03:00Z/on")
@@ -370,6 +389,7 @@ def test_a_window_that_somebody_opens_for_once_is_open_until_they_said(workstati
     assert (phase(cluster), told(cluster)) == ("ShuttingDown", ("False", "OutsideWindow"))
 
 
+@pytest.mark.requirement("SCHEDULE-5")
 def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(serving):
     cluster = serving
     override(cluster, "2026-03-04T09:12:00Z/off")
@@ -382,6 +402,7 @@ def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(servi
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.requirement("SCHEDULE-24")
 def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_the_window(serving):
     cluster = serving
     cluster.unclaim(live(cluster)[0], "NodeDeleted")
@@ -405,6 +426,7 @@ def test_what_the_autoscaler_ends_before_it_was_ready_is_asked_for_again(worksta
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
 
 
+@pytest.mark.requirement("SCHEDULE-23")
 def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_ends_with_it(workstation):
     cluster = workstation
     cluster.schedule(mode="OnDemand")
@@ -420,6 +442,7 @@ def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_en
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("SCHEDULE-24")
 def test_who_claims_the_machine_again_has_changed_their_mind(serving):
     cluster = serving
     cluster.unclaim(live(cluster)[0], "DeletedByHand")
@@ -431,6 +454,7 @@ def test_who_claims_the_machine_again_has_changed_their_mind(serving):
     assert cluster.sm().status.claim_ref.uid == claim.uid
 
 
+@pytest.mark.requirement("SCHEDULE-22")
 def test_a_claim_that_was_made_outside_the_hours_on_purpose_outlasts_the_windows_end(workstation):
     cluster = workstation
     claim = cluster.ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
@@ -445,6 +469,7 @@ def test_a_claim_that_was_made_outside_the_hours_on_purpose_outlasts_the_windows
 # --- what stands in the way ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("SCHEDULE-19")
 def test_after_a_failed_boot_the_machine_rests_and_after_three_the_slot_is_left_alone(cluster):
     cluster.machine()
     cluster.script("on", "m", sends=0, code=1)
@@ -464,6 +489,7 @@ def test_after_a_failed_boot_the_machine_rests_and_after_three_the_slot_is_left_
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
 
 
+@pytest.mark.requirement("SCHEDULE-18")
 def test_boots_that_schedules_ask_for_begin_as_far_apart_as_was_set():
     with Cluster(settings=Settings(start_spread=30)) as cluster:
         cluster.start()
@@ -479,6 +505,7 @@ def test_boots_that_schedules_ask_for_begin_as_far_apart_as_was_set():
         assert [(later - sooner).total_seconds() for sooner, later in pairwise(begun)] == [30, 30]
 
 
+@pytest.mark.requirement("SCHEDULE-30")
 def test_while_the_original_controller_leads_nothing_is_done_and_then_all_is_taken_over(workstation):
     cluster = workstation
     of_cluster_api = cluster.client.create_json(ScheduledMachine, OF_CLUSTER_API, "lab")
@@ -533,6 +560,7 @@ def test_a_slot_may_come_after_its_schedule_and_go_before_it(cluster):
     assert cluster.sm() is None
 
 
+@pytest.mark.requirement("SCHEDULE-17")
 def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_back(workstation):
     cluster = workstation
     held = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
@@ -550,6 +578,7 @@ def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_bac
 # --- time ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("SCHEDULE-6")
 def test_people_are_told_once_that_a_window_is_about_to_close(serving):
     cluster = serving
     cluster.clock_at("09:09")
@@ -564,6 +593,7 @@ def test_people_are_told_once_that_a_window_is_about_to_close(serving):
     ]
 
 
+@pytest.mark.requirement("SCHEDULE-3")
 def test_between_two_changes_nothing_is_looked_at_and_nothing_written(cluster):
     cluster.machine()
     cluster.schedule(schedule={"windows": [{"from": "09:30", "to": "12:00"}]})
@@ -594,6 +624,7 @@ def test_a_day_off_is_told_while_it_keeps_a_window_closed(cluster):
     assert not cluster.claims()
 
 
+@pytest.mark.requirement("SCHEDULE-2")
 @pytest.mark.parametrize("by", [-5, 7], ids=["behind", "ahead"])
 def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(cluster, by):
     cluster.clock.skew = timedelta(hours=by)
@@ -612,6 +643,7 @@ def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(
     assert not live(cluster)
 
 
+@pytest.mark.requirement("SCHEDULE-16")
 def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
     cluster = serving
     cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
@@ -619,6 +651,7 @@ def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
     assert not any(claim.wants_machine for claim in cluster.claims())
 
 
+@pytest.mark.requirement("SCHEDULE-14")
 def test_a_window_that_is_edited_while_the_machine_serves_ends_when_it_says_now(serving):
     cluster = serving
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
@@ -629,6 +662,7 @@ def test_a_window_that_is_edited_while_the_machine_serves_ends_when_it_says_now(
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("SCHEDULE-15")
 def test_no_schedule_switches_a_protected_machine_off(serving):
     cluster = serving
     role = {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}}

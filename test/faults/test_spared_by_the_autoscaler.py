@@ -36,6 +36,7 @@ def serves_once(cluster, call):
     return found
 
 
+@pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize("call", [Call.MANUAL, Call.SCHEDULE])
 def test_a_node_that_outlives_its_claim_is_the_autoscalers_again_when_that_one_asks_for_it(sleeper, call):
     assert serves_once(sleeper, call) == {DISABLED, OURS}
@@ -43,6 +44,7 @@ def test_a_node_that_outlives_its_claim_is_the_autoscalers_again_when_that_one_a
     assert serves_once(sleeper, call) == {DISABLED, OURS}
 
 
+@pytest.mark.requirement("CLAIM-223")
 def test_what_somebody_else_says_to_the_autoscaler_stays(sleeper):
     assert serves_once(sleeper, Call.INCREASE_SIZE) == set()
     theirs = MergePatch({"metadata": {"annotations": {DISABLED: "true"}}})
@@ -51,6 +53,7 @@ def test_what_somebody_else_says_to_the_autoscaler_stays(sleeper):
     assert serves_once(sleeper, Call.INCREASE_SIZE) == {DISABLED}
 
 
+@pytest.mark.requirement("SCHEDULE-25")
 def test_a_machine_that_a_schedule_wants_is_spared_whoever_claimed_it(sleeper):
     sleeper.ready(call=Call.INCREASE_SIZE)
     assert marks(sleeper) == set()

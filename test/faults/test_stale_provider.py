@@ -45,6 +45,7 @@ def provider(scene):
     made.client.close()
 
 
+@pytest.mark.requirement("FAULT-17")
 def test_a_slot_that_was_taken_since_is_not_given_twice(scene, provider):
     past = provider.past()
     claim = scene.pool.claim(scene.machine)
@@ -56,6 +57,7 @@ def test_a_slot_that_was_taken_since_is_not_given_twice(scene, provider):
     assert [entry.uid for entry in scene.pool.claims()] == [claim.uid]
 
 
+@pytest.mark.requirement("STATE-146", "FAULT-110")
 def test_a_slot_that_was_taken_by_hand_since_gets_one_power_on_for_the_two_claims(scene, provider):
     past = provider.past()
     scene.pool.claim_by_hand(scene.machine, "by-hand")
@@ -72,6 +74,7 @@ def _phases(scene):
     return sorted(claim.phase for claim in scene.pool.claims())
 
 
+@pytest.mark.requirement("FAULT-17")
 def test_a_machine_that_went_to_its_owner_since_is_claimed_for_nobody(scene, provider):
     past = provider.past()
     scene.reclaim()
@@ -83,6 +86,7 @@ def test_a_machine_that_went_to_its_owner_since_is_claimed_for_nobody(scene, pro
     assert scene.pool.jobs() == []
 
 
+@pytest.mark.requirement("FAULT-17")
 def test_deleting_a_node_whose_claim_was_replaced_since_leaves_the_new_claim_alone(scene, provider):
     old = scene.pool.claim(scene.machine)
     past = provider.past()

@@ -11,6 +11,7 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
 
+@pytest.mark.requirement("FAULT-10")
 def test_a_claim_that_was_withdrawn_unseen_boots_nothing(scene):
     proxy = scene.watched_manager()
     looking = proxy.hold(steps.reads("nodeclaims"))
@@ -25,6 +26,7 @@ def test_a_claim_that_was_withdrawn_unseen_boots_nothing(scene):
     assert scene.pool.jobs() == []
 
 
+@pytest.mark.requirement("FAULT-11", "FIELD-76")
 def test_a_claim_that_was_replaced_unseen_by_one_of_the_same_name_boots_once_for_the_new_one(scene):
     proxy = scene.watched_manager()
     looking = proxy.hold(steps.reads("nodeclaims"))
@@ -41,6 +43,7 @@ def test_a_claim_that_was_replaced_unseen_by_one_of_the_same_name_boots_once_for
     assert scene.commands == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-143", "CLAIM-144", "STATE-62", "FAULT-12")
 @pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims", "nodes", "slots"])
 def test_what_happens_unseen_before_a_boot_is_seen_by_the_second_read(scene, unseen):
     """The veto, a newer claim, a hand at the machine, the slot's end: each while only its own watch is silent."""
@@ -82,6 +85,7 @@ def test_what_happens_unseen_before_a_boot_is_seen_by_the_second_read(scene, uns
             assert scene.commands in ([], ["off"], ["on", "off"])
 
 
+@pytest.mark.requirement("CLAIM-143", "FAULT-12")
 @pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims"])
 def test_what_happens_unseen_before_a_shutdown_is_seen_by_the_second_read(scene_of, quick, unseen):
     scene = scene_of(settings=quick(lock_timeout=2))
@@ -123,6 +127,7 @@ def test_a_machine_that_nobody_wants_is_left_on_for_a_claim_that_came_unseen(sce
     assert scene.commands == []
 
 
+@pytest.mark.requirement("STATE-63", "FAULT-14")
 @pytest.mark.parametrize("unseen", ["nodeclaims", "nodes"])
 def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
     """The cached node is usable and the cached claim wanted; neither is true any more."""
@@ -151,6 +156,7 @@ def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
     assert scene.pool.slot(scene.machine).status.phase != "ready"
 
 
+@pytest.mark.requirement("CLAIM-183", "FAULT-15")
 def test_the_node_object_of_a_machine_that_came_back_after_its_shutdown_is_not_deleted(scene_of, quick):
     """A running kubelet makes no node again: with its node object gone, a machine stays on and nobody knows."""
     scene = scene_of(settings=quick(off_settle=5))
@@ -170,6 +176,7 @@ def test_the_node_object_of_a_machine_that_came_back_after_its_shutdown_is_not_d
     assert scene.commands == ["on", "off", "off"]
 
 
+@pytest.mark.requirement("CLAIM-185")
 def test_a_boot_does_not_delete_the_old_node_of_a_machine_that_came_back_unseen(scene_of, quick):
     scene = scene_of(settings=quick(lock_timeout=2))
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
@@ -195,6 +202,7 @@ def _answered(proxy):
     return len(proxy.asked) > last + 3
 
 
+@pytest.mark.requirement("FAULT-13")
 def test_a_second_read_that_is_answered_from_the_past_costs_no_more_than_a_boot_that_is_taken_back(scene):
     """Real API servers answer such reads with the present; were one not to, the machine must end off all the same."""
     proxy = scene.watched_manager()
@@ -210,6 +218,7 @@ def test_a_second_read_that_is_answered_from_the_past_costs_no_more_than_a_boot_
     assert scene.commands in ([], ["on", "off"], ["off"])
 
 
+@pytest.mark.requirement("STATE-108", "FAULT-16")
 def test_a_lock_is_not_taken_over_by_what_was_seen_before_it_was_renewed(scene):
     """The cached lock has run out; the slot's version says that this is not the present one."""
     proxy = scene.watched_manager()
@@ -228,6 +237,7 @@ def test_a_lock_is_not_taken_over_by_what_was_seen_before_it_was_renewed(scene):
     assert scene.commands == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-79", "STATE-74", "FAULT-16")
 @pytest.mark.parametrize("phase", ["booting", "ready", "completed"])
 def test_a_claim_that_changed_unseen_is_not_moved_by_what_was_seen_before(scene, phase):
     """Each move is bound to the version that it was decided from; the next pass decides from the present."""

@@ -23,6 +23,7 @@ def job_is_over(cluster):
     return all(job.finished for job in cluster.jobs())
 
 
+@pytest.mark.requirement("CLAIM-99", "FIELD-59")
 @pytest.mark.parametrize("seconds", [0.5, 5, 40, 90])
 @pytest.mark.parametrize("later", [0, 20, 50])
 @pytest.mark.matrix
@@ -42,6 +43,7 @@ def test_a_machine_that_is_coming_up_serves_the_claim_that_superseded_its_own(cl
     assert cluster.power() == "off"
 
 
+@pytest.mark.requirement("CLAIM-99")
 def test_of_three_claims_that_supersede_each_other_one_command_is_sent(cluster):
     cluster.machine()
     asked(cluster)
@@ -68,6 +70,7 @@ def test_while_the_predecessors_job_runs_the_claim_says_what_it_waits_for(cluste
     assert old.name in cluster.fresh(new).status.message
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_command_that_was_not_acknowledged_is_sent_again_for_the_newer_claim(cluster):
     cluster.machine(boot_seconds=200)
     cluster.script("on", "m", seconds=5, code=1)
@@ -79,6 +82,7 @@ def test_a_command_that_was_not_acknowledged_is_sent_again_for_the_newer_claim(c
     assert cluster.commands() == ["on", "on"]
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_job_of_which_nobody_knows_the_end_is_no_evidence_of_a_command(cluster):
     cluster.machine(boot_seconds=200)
     old = asked(cluster)
@@ -89,6 +93,7 @@ def test_a_job_of_which_nobody_knows_the_end_is_no_evidence_of_a_command(cluster
     assert cluster.commands() == ["on", "on"]
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_job_whose_container_does_not_come_to_run_keeps_the_newer_claim_no_longer_than_that_takes_to_see(cluster):
     cluster.machine()
     cluster.script("on", "m", image_missing=True)
@@ -102,6 +107,7 @@ def test_a_job_whose_container_does_not_come_to_run_keeps_the_newer_claim_no_lon
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(cluster):
     cluster.machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     asked(cluster)
@@ -115,6 +121,7 @@ def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(clus
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_machine_that_was_ready_and_is_off_is_asked_by_the_newer_claim(cluster):
     cluster.machine()
     old = cluster.ready()
@@ -125,6 +132,7 @@ def test_a_machine_that_was_ready_and_is_off_is_asked_by_the_newer_claim(cluster
     assert (cluster.reason(old), cluster.commands()) == ("Superseded", ["on", "on"])
 
 
+@pytest.mark.requirement("CLAIM-100")
 def test_a_boot_that_was_withdrawn_and_is_being_undone_is_begun_anew(cluster):
     cluster.machine()
     old = asked(cluster)
@@ -136,6 +144,7 @@ def test_a_boot_that_was_withdrawn_and_is_being_undone_is_begun_anew(cluster):
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.requirement("CLAIM-99")
 def test_a_boot_that_was_taken_over_and_does_not_come_fails_the_newer_claim_and_ends_off(cluster):
     cluster.machine(dead=True)
     asked(cluster)
@@ -208,6 +217,7 @@ def revive(cluster, killer, seconds=0.5):
         cluster.restart()
 
 
+@pytest.mark.requirement("CLAIM-99")
 @pytest.mark.parametrize(("script", "first"), [(0.5, False), (20, True)])
 @pytest.mark.matrix
 def test_a_manager_killed_at_any_write_of_it_sends_no_second_command(script, first):

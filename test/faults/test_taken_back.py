@@ -55,6 +55,7 @@ def releases_the_job(method, path, body):
     return method == "PATCH" and "/jobs/" in path
 
 
+@pytest.mark.requirement("FIELD-160")
 @pytest.mark.parametrize("unwanted", [counts_the_attempt, creates_the_job, releases_the_job])
 def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_resync(cluster, refuse, unwanted):
     cluster.machine()
@@ -82,6 +83,7 @@ def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_res
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-161", "FIELD-163")
 @pytest.mark.parametrize("of", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
 def test_a_second_read_that_is_refused_makes_no_job_after_the_other_and_is_what_ended_the_boot(cluster, refuse, of):
     cluster.machine()
@@ -101,6 +103,7 @@ def test_a_second_read_that_is_refused_makes_no_job_after_the_other_and_is_what_
     assert "on" not in commands_of_jobs(cluster)
 
 
+@pytest.mark.requirement("FIELD-163")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_release_that_is_refused_ends_the_boot_at_its_deadline_in_the_servers_words(cluster, refuse, restarted):
     cluster.machine()
@@ -120,6 +123,7 @@ def test_a_release_that_is_refused_ends_the_boot_at_its_deadline_in_the_servers_
     assert commands_of_jobs(cluster) == [], "nothing was asked of it, and nothing is owed"
 
 
+@pytest.mark.requirement("FIELD-157")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_drain_that_may_not_see_the_pods_ends_at_its_limit(cluster, refuse, restarted):
     cluster.group(drain={"timeout": "120s"})
@@ -154,6 +158,7 @@ def test_a_lease_that_may_not_be_read_hides_no_report_and_ends_nothing_in_a_gues
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("FIELD-164")
 def test_a_refusal_of_an_operation_that_is_over_is_said_no_more(cluster, refuse):
     """Its claim ended at its deadline and its machine went off meanwhile: nobody asks for it again, ever."""
     cluster.group(adoptRunningMachines=True)

@@ -6,7 +6,7 @@ from lab.process import LEASE
 
 from homelab_api.core import Lease
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.requirement("OPS-3")]
 
 
 def hand_over(scene, first):
@@ -36,6 +36,7 @@ STEPS = {
 }
 
 
+@pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", STEPS)
 @pytest.mark.matrix
@@ -67,6 +68,7 @@ SHUTDOWN_STEPS = {
 }
 
 
+@pytest.mark.requirement("CLAIM-64", "FAULT-33", "FIELD-86")
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", SHUTDOWN_STEPS)
 @pytest.mark.matrix
@@ -85,6 +87,7 @@ def test_a_lead_handed_over_in_the_middle_of_a_shutdown_ends_in_one_power_off(sc
     assert scene.commands == ["on", "off"]
 
 
+@pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_two_managers_with_leases_of_their_own_never_act_at_once(scene_of, quick):
     """Two releases by mistake: neither knows of the other, and only locks, names and second reads keep them apart."""
     scene = scene_of(settings=quick(lock_timeout=3, off_settle=5))

@@ -60,6 +60,7 @@ def withdrawn(cluster):
     return make
 
 
+@pytest.mark.requirement("FIELD-155", "FIELD-182")
 def test_the_power_off_waits_for_a_volume_whose_pod_has_left_and_comes_when_it_is_detached(cluster, withdrawn):
     claim = withdrawn("pvc-1")
     cluster.run(20)
@@ -74,6 +75,7 @@ def test_the_power_off_waits_for_a_volume_whose_pod_has_left_and_comes_when_it_i
     assert cluster.node() is None
 
 
+@pytest.mark.requirement("FAULT-83", "FIELD-155")
 @pytest.mark.parametrize("restarts", [False, True])
 def test_it_waits_a_minute_and_no_longer_then_the_node_object_waits_and_both_say_for_what(cluster, withdrawn, restarts):
     claim = withdrawn("pvc-1")

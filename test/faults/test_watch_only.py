@@ -45,6 +45,7 @@ def touched(cluster):
     return [write for write in cluster.operator.client.transport.writes if any(part in write for part in TOUCHED)]
 
 
+@pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_a_claim_waits_with_what_would_be_done_and_is_served_by_the_first_manager_that_acts(cluster):
     cluster.machine()
     claim = cluster.claim()
@@ -64,6 +65,7 @@ def test_a_claim_waits_with_what_would_be_done_and_is_served_by_the_first_manage
     assert cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN) is None
 
 
+@pytest.mark.requirement("FREEZE-16")
 @pytest.mark.parametrize(
     ("adopts", "text"),
     [
@@ -86,6 +88,7 @@ def test_machines_that_run_when_it_comes_are_left_as_they_are(cluster, adopts, t
     assert kept == [[], []], "whoever takes it away again finds nothing that waits for it"
 
 
+@pytest.mark.requirement("FREEZE-17")
 def test_a_withdrawn_claim_keeps_its_machine_until_a_manager_acts(cluster):
     act(cluster)
     cluster.machine()
@@ -102,6 +105,7 @@ def test_a_withdrawn_claim_keeps_its_machine_until_a_manager_acts(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=600)
 
 
+@pytest.mark.requirement("FREEZE-17")
 @pytest.mark.parametrize("seconds", [0.5, 20, 70])
 def test_a_boot_that_it_finds_under_way_is_neither_failed_nor_carried_on(cluster, seconds):
     act(cluster)
@@ -127,6 +131,7 @@ def test_an_owner_who_asks_is_told_what_would_be_done(cluster):
     assert touched(cluster) == []
 
 
+@pytest.mark.requirement("FREEZE-18")
 def test_the_autoscaler_may_ask_and_take_its_request_back_and_is_kept_from_draining(cluster):
     act(cluster)
     cluster.group(minSize=0)

@@ -35,6 +35,7 @@ def mixed_up(cluster):
     return claim
 
 
+@pytest.mark.requirement("FIELD-101")
 def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_switched_off_for_it(cluster):
     claim = mixed_up(cluster)
     cluster.run(60)
@@ -149,6 +150,7 @@ def test_a_kubelet_started_again_under_another_name_is_not_ready_while_its_old_n
     assert "off" not in cluster.commands("b")
 
 
+@pytest.mark.requirement("FIELD-102")
 @pytest.mark.parametrize(
     "says", [("", "c" * 31 + "1"), (ZERO, "c" * 31 + "1"), A, ("03000200-0400-0500-0006-000700080009", A[1])]
 )
@@ -248,6 +250,7 @@ def gone_round(cluster, names_of):
     return claims
 
 
+@pytest.mark.requirement("FIELD-108")
 @pytest.mark.parametrize("names_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "round"])
 def test_machines_whose_names_went_round_are_not_switched_off_for_each_other(cluster, names_of):
     claims = gone_round(cluster, names_of)
@@ -274,6 +277,7 @@ def test_names_that_were_swapped_for_good_are_so_once_both_records_are_gone(clus
         assert names.ANNOTATION_MACHINE in cluster.slot(name).metadata.annotations
 
 
+@pytest.mark.requirement("FIELD-108")
 def test_a_machine_under_anothers_name_is_told_as_soon_as_its_own_node_is_given_up(cluster):
     two(cluster)
     first = cluster.ready("a")

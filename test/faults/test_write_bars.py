@@ -35,6 +35,7 @@ def test_a_shutdown_takes_at_most_sixteen_writes_the_dry_run_of_its_job_among_th
     assert len(shutdown) + len(tried) <= 16, [*shutdown, *tried]
 
 
+@pytest.mark.requirement("FIELD-10")
 def test_no_report_is_sent_for_a_version_of_the_slot_that_the_manager_itself_has_replaced(cluster):
     cluster.machine()
     cluster.run(5)

@@ -92,6 +92,7 @@ def life():
     return Life()
 
 
+@pytest.mark.requirement("CLAIM-13", "CLAIM-17", "CLAIM-42", "CLAIM-152")
 def test_a_boot_is_numbered_locked_remembered_and_named_before_its_job_runs(life):
     expected = [
         "seed",
@@ -109,6 +110,7 @@ def test_a_boot_is_numbered_locked_remembered_and_named_before_its_job_runs(life
     assert booting["nodeName"] == "node-m"
 
 
+@pytest.mark.requirement("CLAIM-20", "CLAIM-153", "CLAIM-171")
 def test_a_machine_is_recognised_then_ready_then_without_deadline_then_unlocked_then_reported(life):
     expected = ["recognise", "claim ready", "deadline off", "unlock", "report ready"]
     assert life.steps(*expected, withdrawn=False) == expected
@@ -118,6 +120,7 @@ def test_a_machine_is_recognised_then_ready_then_without_deadline_then_unlocked_
     assert (conditions["Ready"], conditions["MachineCommitted"]) == ("True", "True")
 
 
+@pytest.mark.requirement("CLAIM-16", "CLAIM-136", "CLAIM-156")
 def test_a_shutdown_cordons_drains_and_counts_its_job_before_that_runs(life):
     expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count", "release", "unlock"]
     assert life.steps(*expected, withdrawn=True) == expected
@@ -129,11 +132,13 @@ def test_a_shutdown_cordons_drains_and_counts_its_job_before_that_runs(life):
     assert life.one("count").after["status"]["shutdownJobName"] == life.one("job shutdown").name == "m-shutdown-1"
 
 
+@pytest.mark.requirement("CLAIM-49", "CLAIM-162")
 def test_an_end_is_written_on_the_claim_then_on_the_slot_and_the_finalizer_leaves_last(life):
     expected = ["claim completed", "digest", "node off", "finalizer off"]
     assert life.steps(*expected, withdrawn=True) == expected
 
 
+@pytest.mark.requirement("CLAIM-142")
 def test_every_lifecycle_job_is_born_suspended_and_released_once(life):
     made = [write for write in life.writes if step(write).startswith("job ")]
     assert [write.after["spec"]["suspend"] for write in made] == [True, True]
@@ -141,6 +146,7 @@ def test_every_lifecycle_job_is_born_suspended_and_released_once(life):
     assert sorted(released) == sorted(write.name for write in made)
 
 
+@pytest.mark.requirement("CLAIM-107")
 def test_a_claim_says_each_of_its_moves_once_with_attempt_job_deadline_and_duration(life):
     assert [said.reason for said in life.events] == ["ClaimCreated", "ClaimBooting", "ClaimReady", "ClaimCompleted"]
     created, booting, ready, completed = (said.message for said in life.events)
@@ -152,6 +158,7 @@ def test_a_claim_says_each_of_its_moves_once_with_attempt_job_deadline_and_durat
     assert "completed (NodeDeleted), attempt 1" in completed
 
 
+@pytest.mark.requirement("CLAIM-127")
 def test_a_claims_attempt_phase_and_slot_digest_are_each_written_once_for_one_event(life):
     stamped = [write for write in life.writes if write.resource == "nodeclaims" and changed(write, "status", "attempt")]
     assert len(stamped) == 1
@@ -160,6 +167,7 @@ def test_a_claims_attempt_phase_and_slot_digest_are_each_written_once_for_one_ev
     assert life.slot.status.last_claim.uid == life.claim.uid
 
 
+@pytest.mark.requirement("CLAIM-108")
 def test_a_claims_status_is_about_its_present_spec_when_its_machine_is_ready(life):
     """`kubectl wait --for=condition=Ready` does not take the word of a status about an older spec."""
     assert life.serving.metadata.generation == 2, "the deadline was cleared"
@@ -167,6 +175,7 @@ def test_a_claims_status_is_about_its_present_spec_when_its_machine_is_ready(lif
     assert not [write for write in life.writes if write.fields == ("status.observedGeneration",)], "no write of its own"
 
 
+@pytest.mark.requirement("CLAIM-153", "CLAIM-195", "CLAIM-223")
 def test_what_a_claim_needs_is_stamped_on_its_node(life):
     node = life.node
     assert node.metadata.labels[names.LABEL_GROUP] == "pool"
@@ -175,6 +184,7 @@ def test_what_a_claim_needs_is_stamped_on_its_node(life):
     assert node.metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true", "claimed by hand"
 
 
+@pytest.mark.requirement("CLAIM-150")
 def test_jobs_tell_people_their_slot_pool_claim_and_kind(life):
     for kind in ("startup", "shutdown"):
         labels = life.one(f"job {kind}").after["metadata"]["labels"]
@@ -189,6 +199,7 @@ def test_jobs_tell_people_their_slot_pool_claim_and_kind(life):
         ]
 
 
+@pytest.mark.requirement("CLAIM-227")
 def test_a_slot_tells_whether_the_autoscaler_counts_it(life):
     told_of = []
     for write in life.writes:

@@ -19,6 +19,7 @@ def test_the_search_is_the_same_in_every_run(monkeypatch):
     assert runs[0] == runs[1]
 
 
+@pytest.mark.requirement("CLAIM-27", "CLAIM-145", "CLAIM-148", "FAULT-136")
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", GUARDS | OWNER_GUARDS)
 @pytest.mark.matrix

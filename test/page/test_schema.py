@@ -14,6 +14,7 @@ def test_no_field_of_v1_is_gone_or_has_another_type():
     assert GENERATOR["broken"](COMMITTED, schema()) == []
 
 
+@pytest.mark.requirement("CHANGE-10")
 def test_the_committed_schema_is_what_the_code_says():
     assert schema() == COMMITTED, "run hack/generate_page_schema.py"
 

@@ -89,6 +89,7 @@ def running(server, options):
     assert not thread.is_alive()
 
 
+@pytest.mark.requirement("RECLAIM-1")
 def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, namespace, node, server, wants, tmp_path):
     def annotations():
         return control_plane.client.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}

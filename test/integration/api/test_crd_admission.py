@@ -225,6 +225,7 @@ def stored(api, home):
     return create
 
 
+@pytest.mark.requirement("CLAIM-92", "CLAIM-215", "CLAIM-225", "FAULT-97", "FAULT-131", "FIELD-118")
 @pytest.mark.parametrize(("plural", "name", "change", "field", "value", "fix"), REFUSED)
 def test_what_is_written_wrongly_is_refused_with_field_value_and_fix(
     api, home, plural, name, change, field, value, fix
@@ -246,12 +247,14 @@ def test_the_least_that_can_be_written_is_admitted_and_read_by_the_types(stored,
     assert read.to_json()["kind"] == kind.resource.kind
 
 
+@pytest.mark.requirement("CLAIM-230")
 def test_the_api_server_fills_in_the_defaults_of_the_types(stored):
     assert Group.from_json(stored(GROUPS, "w3")).spec == Group().spec
     plain = Node.from_json(body(NODES, "w3"))
     assert Node.from_json(stored(NODES, "w3")).spec == plain.spec
 
 
+@pytest.mark.requirement("CLAIM-11")
 @pytest.mark.parametrize(
     ("change", "says"),
     [
@@ -267,6 +270,7 @@ def test_what_a_claim_asks_for_cannot_be_changed(api, place, stored, change, say
     assert says in str(refused.value)
 
 
+@pytest.mark.requirement("SCHEDULE-28")
 def test_a_manifest_that_the_original_accepts_is_accepted_and_can_be_switched_off_and_freed(api, home):
     path = home(ScheduledMachine)
     api.create(path, body(SCHEDULES, "from-before", {**LOOSEST, "slotRef": None}))
@@ -286,6 +290,7 @@ def test_a_schedule_keeps_its_slot(api, home, stored, slot):
     assert "slotRef is immutable: delete this ScheduledMachine and make a new one" in str(refused.value)
 
 
+@pytest.mark.requirement("CLAIM-121")
 def test_a_claims_deadline_can_be_cleared_and_set(api, place, stored):
     stored(CLAIMS, "c3", {"deadlineAt": "2026-03-04T09:53:15.123456Z", "maxNodeProvisionTime": "15m"})
     path = f"{place}/{CLAIMS}/c3"
@@ -303,11 +308,13 @@ def test_the_escape_hatch_for_spent_shutdown_attempts_is_admitted(api, place, st
     assert NodeClaim.from_json(freed).status.last_shutdown_attempt_at is None
 
 
+@pytest.mark.requirement("CLAIM-22", "STATE-61")
 def test_a_status_of_a_create_is_dropped_so_that_a_claim_begins_pending(api, place, stored):
     stored(CLAIMS, "c5")
     assert "status" not in api.get(f"{place}/{CLAIMS}/c5")
 
 
+@pytest.mark.requirement("CLAIM-238")
 @pytest.mark.parametrize("status", [{"phase": "running"}, {"reason": "Because"}, {"shutdownAttempts": -1}])
 def test_a_status_that_no_manager_could_read_is_refused(api, place, stored, status):
     stored(CLAIMS, "c6")
@@ -317,6 +324,7 @@ def test_a_status_that_no_manager_could_read_is_refused(api, place, stored, stat
     assert refused.value.status["details"]["causes"][0]["field"].removeprefix("status.") in status
 
 
+@pytest.mark.requirement("FAULT-98")
 def test_a_misspelt_field_is_named(api, place):
     wrong = body(NODES, "w4")
     wrong["spec"]["kubernetesNodename"] = "w4"

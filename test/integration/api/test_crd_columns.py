@@ -23,6 +23,7 @@ def table(api, place):
     return ask
 
 
+@pytest.mark.requirement("CLAIM-231", "STATE-77")
 def test_a_slot_shows_its_phase_pool_claim_and_last_end(table):
     (row,) = table(
         "nodes",
@@ -60,6 +61,7 @@ def test_a_slot_shows_its_phase_pool_claim_and_last_end(table):
     }
 
 
+@pytest.mark.requirement("CLAIM-231")
 def test_a_claim_shows_a_deadline_that_is_still_to_come(table):
     (row,) = table(
         "nodeclaims",
@@ -93,6 +95,7 @@ def test_a_claim_shows_a_deadline_that_is_still_to_come(table):
     }
 
 
+@pytest.mark.requirement("CLAIM-231", "FIELD-52")
 def test_a_claim_that_is_being_withdrawn_shows_for_how_long(api, place):
     claims = f"{place}/nodeclaims"
     body = {
@@ -112,6 +115,7 @@ def test_a_claim_that_is_being_withdrawn_shows_for_how_long(api, place):
     api.patch(f"{claims}/w1-7f4b9c00", {"metadata": {"finalizers": None}})
 
 
+@pytest.mark.requirement("CLAIM-231")
 def test_a_pool_shows_its_sizes(table):
     frozen = {**MOVED, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}
     status = {"slots": 3, "on": 1, "off": 2, "target": 0, "health": "healthy", "lastScaleAction": "1 -> 0"}

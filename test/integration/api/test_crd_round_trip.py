@@ -320,6 +320,7 @@ def holds(value, names):
     return isinstance(value, dict) and holds(value.get(names[0]), names[1:])
 
 
+@pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL[:-1], ids=IDS[:-1])
 def test_the_example_sets_every_field_that_the_schema_has(full):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
@@ -333,6 +334,7 @@ def test_the_example_sets_every_field_that_the_schema_has(full):
             assert path in false | OTHER_FORM or holds(body, path.strip(".").split(".")), path
 
 
+@pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL, ids=IDS)
 def test_nothing_is_lost_between_the_types_and_the_api_server(api, home, full):
     body = full.to_json()

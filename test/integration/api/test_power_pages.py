@@ -52,6 +52,7 @@ def test_every_command_in_a_block_is_taken_by_a_test_or_its_page_says_that_it_is
         assert f"`{program}` is not run by our tests" in (DOCS / "power" / page).read_text("utf-8")
 
 
+@pytest.mark.requirement("CHANGE-15")
 def test_every_driver_has_its_page():
     pages = {page.stem for page in PAGES}
     assert {re.sub("([A-Z])", r"-\1", name).lower() for name in DRIVERS} <= pages

@@ -34,6 +34,7 @@ def first(day, *methods):
     return [names.index(method) for method in methods]
 
 
+@pytest.mark.requirement("FAULT-93")
 @pytest.mark.parametrize("method", sorted(set(ALL_CALLS) - {"Refresh"}))
 def test_every_call_works_before_the_first_refresh(day, method):
     day.group(slots=2)
@@ -42,6 +43,7 @@ def test_every_call_works_before_the_first_refresh(day, method):
     getattr(day.cloud._stub, method)(ALL_CALLS[method], timeout=5)
 
 
+@pytest.mark.requirement("CLAIM-204")
 @pytest.mark.parametrize("method", ["PricingNodePrice", "PricingPodPrice", "NodeGroupGetOptions"])
 def test_the_optional_calls_are_unimplemented_unless_configured(day, method):
     day.group(slots=1)
@@ -169,6 +171,7 @@ def test_an_error_text_names_the_group(day):
         day.cloud.target_size("nowhere")
 
 
+@pytest.mark.requirement("FAULT-85", "FIELD-24")
 def test_an_increase_whose_answer_comes_too_late_leaves_nothing_behind(day):
     day.group(slots=2)
     never = threading.Event()

@@ -15,6 +15,7 @@ from homelab_simulation.autoscaler.cloud import CallError, fake_node
 from homelab_simulation.autoscaler.generation import Generation
 
 
+@pytest.mark.requirement("FAULT-91", "FIELD-22")
 def test_pitfall_1_options_never_carry_a_provision_time_of_zero(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=1, scaleDownUtilizationThreshold="0.7")
@@ -32,6 +33,7 @@ def test_pitfall_2_no_options_are_returned_unless_a_group_sets_some(day, generat
     assert {call.code for call in day.calls("NodeGroupGetOptions")} == {"UNIMPLEMENTED"}
 
 
+@pytest.mark.requirement("FIELD-23")
 @pytest.mark.parametrize("generation", [Generation.V1_35, Generation.V1_36])
 @pytest.mark.parametrize("spec", [{}, {"scaleDownUnneededTime": "5m"}], ids=["flags", "options"])
 def test_pitfall_2_options_make_newer_releases_take_a_starting_machine_for_unready_and_ask_again(day, generation, spec):
@@ -79,6 +81,7 @@ def test_pitfall_5_a_machine_that_fails_in_the_middle_of_its_scale_down_keeps_it
     assert day.journal("NodeDeleted")
 
 
+@pytest.mark.requirement("FIELD-17")
 def test_pitfall_6_an_id_is_never_reformatted(day):
     day.group(slots=1)
     day.provider_ids["lab-0"] = "azure:////Three/or/Four//slashes"
@@ -128,6 +131,7 @@ def test_pitfall_9_a_withdrawal_larger_than_what_is_missing_takes_no_machine_tha
     assert day.cloud.target_size("lab") == 2
 
 
+@pytest.mark.requirement("FIELD-26")
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_pitfall_10_a_broken_group_does_not_hold_pods_with_machines_that_never_come(day, generation):
     day.restart_autoscaler(generation=generation)
@@ -162,6 +166,7 @@ def test_pitfall_12_the_target_drops_in_delete_nodes_and_the_node_follows(day):
     day.until(lambda: not day.ready_nodes())
 
 
+@pytest.mark.requirement("FAULT-92", "FIELD-148")
 def test_pitfall_13_marks_of_a_dead_autoscaler_do_not_make_a_machine_in_deletion_usable_for_it(day):
     day.group(slots=2)
     day.off_time = 600.0
@@ -228,6 +233,7 @@ def test_pitfall_22_intent_is_recorded_and_answered_before_any_machine_moves(day
     assert {claim.phase for claim in day.claims()} == {"pending"}
 
 
+@pytest.mark.requirement("FAULT-86")
 def test_pitfall_23_repeating_a_deletion_in_parallel_lowers_the_target_once(day):
     day.group(slots=2)
     for _ in range(2):
@@ -257,6 +263,7 @@ def test_pitfall_25_no_label_promises_a_gpu_that_a_ready_node_may_lack(day):
     assert day.cloud.gpu_label() == ""
 
 
+@pytest.mark.requirement("FIELD-90")
 def test_a_refused_deletion_unmarks_the_node_and_is_tried_again(day):
     day.group(slots=1)
     name = day.pod()

@@ -60,6 +60,7 @@ def test_a_lasting_taint_must_be_tolerated(day):
     assert len(day.wanted()) == 1
 
 
+@pytest.mark.requirement("FIELD-30")
 def test_readiness_taints_do_not_keep_pods_away(day):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
     day.group(slots=1, nodeReadinessTaints=[taint], nodeTaints=[taint])
@@ -81,6 +82,7 @@ def test_a_machine_with_a_startup_taint_is_on_its_way_and_no_second_one_is_asked
     assert day.wanted() == [slot]
 
 
+@pytest.mark.requirement("FIELD-27")
 def test_a_node_that_is_ready_but_not_yet_untainted_still_is_on_its_way(day):
     day.group(slots=2)
     day.pod()

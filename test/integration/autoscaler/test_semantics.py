@@ -68,6 +68,7 @@ def test_4_1_max_size_is_the_guard_after_a_restart_forgot_what_is_upcoming(day):
 # --- 4.2 ids ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("FIELD-15")
 @pytest.mark.parametrize("provider_id", ["", "k3s://lab-0", "azure:///subscriptions/A/lab-0"])
 def test_4_2_a_node_with_any_provider_id_is_never_taken_for_unregistered(day, provider_id):
     day.group(slots=1)
@@ -166,6 +167,7 @@ def test_4_3_an_acknowledgement_lost_by_a_restart_is_repeated(day):
 # --- 4.4 the provision time passes --------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("FIELD-25")
 def test_4_4_a_machine_that_never_registers_is_given_back_and_the_pods_try_again(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=2)
@@ -240,6 +242,7 @@ def test_4_7_the_group_of_a_node_stays_until_the_node_is_gone(day, every_generat
         day.tick()
 
 
+@pytest.mark.requirement("FAULT-92")
 def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
     day = running
     day.off_time = 300.0
@@ -254,6 +257,7 @@ def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
     assert day.claims() == []
 
 
+@pytest.mark.requirement("FAULT-92")
 def test_4_7_a_restart_in_the_middle_of_a_boot_loses_nothing(day):
     day.group(slots=1)
     day.pod()
@@ -279,6 +283,7 @@ def test_4_8_without_options_of_its_own_a_group_goes_by_the_flags(day):
     assert options.startup_time == flags.max_node_startup_time
 
 
+@pytest.mark.requirement("FAULT-91")
 def test_4_8_options_are_complete_for_every_generation(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=1, scaleDownUnneededTime="3m", maxNodeProvisionTime="25m")
@@ -371,6 +376,7 @@ def test_a_machine_by_hand_is_protected_by_the_mark_on_its_node(day):
     assert day.wanted() == ["lab-0"]
 
 
+@pytest.mark.requirement("FAULT-96")
 def test_a_slot_moved_to_another_group_moves_with_its_claim(running):
     day = running
     day.group("other")

@@ -104,6 +104,7 @@ def refused_by_policy(answer):
     return (status, f"ValidatingAdmissionPolicy '{POLICY}'" in body.get("message", "")) == (403, True)
 
 
+@pytest.mark.requirement("RECLAIM-15")
 @pytest.mark.parametrize("form", FORMS)
 def test_an_agent_asks_for_its_own_machine(agents, admin, wire, form):
     status, answer = acting(wire, form, OWN, REQUEST)
@@ -113,12 +114,14 @@ def test_an_agent_asks_for_its_own_machine(agents, admin, wire, form):
     admin.patch(f"/api/v1/nodes/{OWN}", {"metadata": {"annotations": dict.fromkeys(ANNOTATIONS)}})
 
 
+@pytest.mark.requirement("RECLAIM-15", "FIELD-180", "FIELD-187")
 @pytest.mark.parametrize("form", FORMS)
 def test_an_agent_asks_for_no_other_machine(agents, admin, wire, form):
     assert refused_by_policy(acting(wire, form, OTHER, REQUEST))
     assert admin.get(f"/api/v1/nodes/{OTHER}")["metadata"]["annotations"] == {"kept": "yes"}
 
 
+@pytest.mark.requirement("FIELD-187")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     "change",

@@ -1,5 +1,6 @@
 """The way from v1alpha1 that docs/install.md describes, on a control plane of its own: it takes definitions away."""
 
+import pytest
 import yaml
 from typer.testing import CliRunner
 
@@ -30,6 +31,7 @@ def served(api, version, plural):
     return where
 
 
+@pytest.mark.requirement("CLAIM-229")
 def test_an_exported_pool_is_taken_by_the_new_definitions(tmp_path):
     with running_control_plane() as plane:
         api = plane.api()

@@ -168,6 +168,7 @@ def taken_events(installed):
     return max((event.count or 0 for event in listed if event.reason == events.JOB_NAME_TAKEN), default=0)
 
 
+@pytest.mark.requirement("FAULT-134", "CHANGE-14")
 def test_a_manager_is_refused_nothing_under_its_roles_and_uses_every_right_in_them(inspected):
     inspected.kubectl("apply", "-k", str(ROOT / "config" / "agent"))
     pool = inspected.pool()

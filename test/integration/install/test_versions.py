@@ -103,6 +103,7 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
     uninstall_check(kubeconfig=world.kubeconfig)
 
 
+@pytest.mark.requirement("OPS-1")
 def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_say(world):
     client, pool = world.client, world.pool()
     (group,) = client.list(Group, POOLS_NAMESPACE).items

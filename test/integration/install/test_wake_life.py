@@ -25,6 +25,7 @@ def world(tmp_path):
         yield world
 
 
+@pytest.mark.requirement("FIELD-5")
 def test_a_claim_wakes_its_machine_and_the_slot_remembers_where_it_was(world):
     pool = world.pool()
     pool.create_group()

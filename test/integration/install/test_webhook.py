@@ -33,6 +33,7 @@ def first_claim(pool, slot):
     return claim
 
 
+@pytest.mark.requirement("CLAIM-23", "STATE-143")
 @pytest.mark.usefixtures("manager")
 def test_a_second_live_claim_is_refused_in_the_words_that_people_were_promised(installed, pool, person):
     slot = installed.machine(pool, "seed", boot_seconds=60)
@@ -50,6 +51,7 @@ def test_a_second_live_claim_is_refused_in_the_words_that_people_were_promised(i
     assert [claim.name for claim in pool.claims() if claim.slot_name == slot] == [first.name]
 
 
+@pytest.mark.requirement("CLAIM-29", "STATE-144", "FAULT-112", "FIELD-132")
 @pytest.mark.usefixtures("manager")
 def test_deletes_statuses_and_finalizers_pass_whatever_admission_thinks_of_the_object(installed, pool, person):
     slot = installed.machine(pool, "kept", boot_seconds=60)
@@ -65,6 +67,7 @@ def test_deletes_statuses_and_finalizers_pass_whatever_admission_thinks_of_the_o
     pool.until("gone", lambda: slot not in {found.name for found in installed.client.list(Node, POOLS_NAMESPACE).items})
 
 
+@pytest.mark.requirement("FAULT-122", "FIELD-188")
 @pytest.mark.usefixtures("manager")
 def test_slots_cannot_reach_the_managers_rights_and_adoption_is_the_managers_alone(installed, pool, person):
     pod = {"image": "local", "serviceAccount": MANAGER}
@@ -81,6 +84,7 @@ def test_slots_cannot_reach_the_managers_rights_and_adoption_is_the_managers_alo
     assert create_claim(with_right, "adopt", slot, call="Adopt").spec.call == "Adopt"
 
 
+@pytest.mark.requirement("CLAIM-215", "FAULT-133")
 @pytest.mark.usefixtures("manager")
 def test_who_may_create_reclaims_needs_the_verb_reclaim_as_well(installed, pool, person):
     slot = installed.machine(pool, "owned")

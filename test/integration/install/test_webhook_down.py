@@ -8,6 +8,7 @@ from homelab_autoscaler.install.roles import MANAGER
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300)]
 
 
+@pytest.mark.requirement("CLAIM-24", "CLAIM-69", "STATE-145", "FAULT-110", "FAULT-122", "FIELD-134")
 def test_with_the_webhook_down_writes_pass_and_the_controllers_hold_the_same_rules(installed, pool, person):
     slot = installed.machine(pool, "blind", boot_seconds=60)
     create_claim(person, "one", slot)

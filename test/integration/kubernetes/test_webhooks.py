@@ -104,6 +104,7 @@ def test_a_webhook_sees_the_complete_object_and_its_refusal_reaches_the_client(a
     assert [item["operation"] for item in hook["seen"]] == ["CREATE", "UPDATE", "DELETE"]
 
 
+@pytest.mark.requirement("FAULT-111")
 def test_a_webhook_that_cannot_be_trusted_fails_or_is_ignored_as_it_says(api, hooked, widgets, widget, settles):
     other = base64.b64encode(self_signed("127.0.0.1").certificate).decode()
     hooked(clientConfig={"url": "https://127.0.0.1:1/x", "caBundle": other}, timeoutSeconds=2)

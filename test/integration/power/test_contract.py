@@ -21,6 +21,7 @@ PARTNERS = [
 ]
 
 
+@pytest.mark.requirement("CHANGE-15")
 def test_every_driver_is_here():
     tried = {getattr(entry, "values", [entry])[0].driver for entry in PARTNERS}
     assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan proves nothing, and has tests of its own"

@@ -27,6 +27,7 @@ def cluster(control_plane, our_kinds, namespace):
         made.admin.close()
 
 
+@pytest.mark.requirement("STATE-67")
 def test_a_scale_up_and_its_withdrawal_are_seen_at_once_in_every_answer(cluster):
     cluster.group(slots=3)
     with cluster.provider() as provider:
@@ -39,6 +40,7 @@ def test_a_scale_up_and_its_withdrawal_are_seen_at_once_in_every_answer(cluster)
         assert len(cluster.claims()) == 1
 
 
+@pytest.mark.requirement("STATE-81")
 def test_the_stored_claim_passes_the_schema_with_its_times(cluster):
     cluster.group(slots=1)
     with cluster.provider() as provider:
@@ -48,6 +50,7 @@ def test_the_stored_claim_passes_the_schema_with_its_times(cluster):
     assert claim.spec.ttl_seconds_after_finished == 3600
 
 
+@pytest.mark.requirement("STATE-70")
 def test_a_committed_claim_is_marked_and_a_pending_one_disappears(cluster):
     cluster.group(slots=2)
     with cluster.provider() as provider:
@@ -64,6 +67,7 @@ def test_a_committed_claim_is_marked_and_a_pending_one_disappears(cluster):
         assert provider.target() == 0
 
 
+@pytest.mark.requirement("CLAIM-37", "STATE-147", "FAULT-95")
 def test_two_providers_racing_over_one_pool_never_double_a_slot(cluster):
     cluster.group(slots=6)
     with cluster.provider() as one, cluster.provider() as other:

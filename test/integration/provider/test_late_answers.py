@@ -19,6 +19,7 @@ def short_lived(store):
     return end
 
 
+@pytest.mark.requirement("FIELD-77")
 def test_a_claim_that_ended_before_its_create_was_answered_is_in_no_target(store, stub, short_lived):
     store.listeners.append(short_lived)
     ids = pb.NodeGroupTargetSizeRequest(id="lab")

@@ -42,11 +42,13 @@ def test_the_client_secret_is_all_that_the_autoscaler_needs(served):
         assert [group.id for group in ask(channel).nodeGroups] == ["lab"]
 
 
+@pytest.mark.requirement("CLAIM-206", "FAULT-125")
 def test_a_client_without_a_certificate_is_turned_away(served):
     authority = authority_of(served).entry("tls.crt")
     assert refused(served.address, grpc.ssl_channel_credentials(authority)).code() is grpc.StatusCode.UNAVAILABLE
 
 
+@pytest.mark.requirement("FAULT-125")
 def test_a_client_of_another_authority_is_turned_away(served):
     now = datetime.now(UTC)
     foreign = make_authority("somebody", now, timedelta(days=1))
@@ -75,6 +77,7 @@ def test_a_connection_that_calls_is_no_silent_one(served):
     assert served.server._server.silent.total == 0
 
 
+@pytest.mark.requirement("FAULT-125")
 def test_a_certificate_of_our_authority_for_somebody_else_may_not_call(served):
     secret = authority_of(served)
     now = datetime.now(UTC)
@@ -162,6 +165,7 @@ def test_a_port_in_use_is_named_with_what_to_do(declared):
     assert "choose another" in str(caught.value)
 
 
+@pytest.mark.requirement("CLAIM-206")
 def test_plaintext_is_served_only_when_asked_for_and_says_so(declared):
     options = ProviderOptions(address=LOCAL, plaintext=True)
     with (

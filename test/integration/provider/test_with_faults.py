@@ -31,6 +31,7 @@ def cluster(api):
     made.admin.close()
 
 
+@pytest.mark.requirement("STATE-15")
 def test_an_increase_costs_one_write_per_machine_and_a_deletion_two(cluster, api):
     cluster.group(slots=3)
     with cluster.provider() as provider:
@@ -82,6 +83,7 @@ def test_a_watch_that_stalls_does_not_make_the_provider_forget_its_own_writes(cl
         api.clear_faults()
 
 
+@pytest.mark.requirement("CLAIM-205")
 def test_an_unreadable_api_server_shows_in_refresh_while_reads_go_on(cluster, api):
     cluster.group(slots=1)
     with cluster.provider() as provider:

@@ -103,6 +103,7 @@ def test_every_sort_of_patch_works_on_a_built_in_kind(client, unique):
     client.delete(CoreNode, unique)
 
 
+@pytest.mark.requirement("RUNTIME-37")
 def test_applying_a_field_of_another_manager_conflicts_unless_forced(client, unique):
     client.create(CoreNode(metadata=ObjectMeta(name=unique)))
 
@@ -130,6 +131,7 @@ def test_preconditions_protect_another_object_of_the_same_name(client, namespace
     assert client.get(Job, "j", namespace).uid == second.uid
 
 
+@pytest.mark.requirement("RUNTIME-38")
 def test_a_status_is_written_once_and_not_again_without_a_change(client, unique):
     node = client.create(CoreNode(metadata=ObjectMeta(name=unique)))
     written = client.patch_status(node, {"capacity": {"cpu": "4"}})
@@ -140,6 +142,7 @@ def test_a_status_is_written_once_and_not_again_without_a_change(client, unique)
     client.delete(CoreNode, unique)
 
 
+@pytest.mark.requirement("RUNTIME-2")
 def test_a_long_list_comes_in_pages(client, namespace, monkeypatch):
     for number in range(7):
         client.create(job(f"j{number}", namespace))
@@ -254,6 +257,7 @@ def test_each_object_is_written_once(config, client, namespace, manager_for):
     assert {e.count for e in events} == {1}
 
 
+@pytest.mark.requirement("RUNTIME-72")
 def test_the_second_manager_leads_when_the_first_has_stopped(config, client, namespace, manager_for):
     def candidate():
         election = LeaderElectionOptions(name="lock", namespace=namespace, retry_period=0.2)
@@ -273,6 +277,7 @@ def test_the_second_manager_leads_when_the_first_has_stopped(config, client, nam
     assert second.manager.leadership.transitions == first.manager.leadership.transitions + 1
 
 
+@pytest.mark.requirement("RUNTIME-80")
 def test_no_thread_outlives_its_manager(config, namespace, manager_for):
     before = set(threading.enumerate())
     running = marking(manager_for, config, namespace, health_address="127.0.0.1:0").start()
@@ -284,6 +289,7 @@ def test_no_thread_outlives_its_manager(config, namespace, manager_for):
 # --- webhooks ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_a_webhook_with_made_certificates_denies_by_field(config, client, namespace, unique):
     metrics = Metrics()
     clock = SystemClock()

@@ -94,6 +94,7 @@ def following(embedded, quiet):
         one.end()
 
 
+@pytest.mark.requirement("RUNTIME-18")
 @pytest.mark.parametrize(
     "fault",
     [
@@ -125,6 +126,7 @@ def test_the_cache_ends_up_equal_to_the_server(embedded, client, following, faul
     eventually(lambda: follower.informer.pending == 0)
 
 
+@pytest.mark.requirement("FAULT-21", "FIELD-65", "RUNTIME-17")
 def test_a_watch_that_falls_silent_is_noticed_and_replaced(embedded, client, following):
     follower = following(inactivity=0.3)
     eventually(follower.informer.has_synced)
@@ -158,6 +160,7 @@ def fault_on(verb, kind, **more):
     return Fault(kind=kind, verb=verb, resource="nodes", count=1, **more)
 
 
+@pytest.mark.requirement("FAULT-6")
 @pytest.mark.parametrize("kind", ["drop-reply", "reset"])
 def test_a_create_without_an_answer_is_told_as_unknown_and_settled_by_reading_back(embedded, client, kind):
     embedded.add_fault(fault_on("create", kind))
@@ -260,6 +263,7 @@ def test_every_object_gets_there_whatever_happens_on_the_way(embedded, client, m
     assert running.end() is None
 
 
+@pytest.mark.requirement("FIELD-73", "RUNTIME-68")
 def test_no_pass_runs_on_a_cache_that_has_not_seen_the_write_before(embedded, client, manager_for, quiet):
     """Events are held back, so that the cache shows the past: without the gate each wake-up would write again."""
     running = manager_for(load_config(str(embedded.kubeconfig)))
@@ -300,6 +304,7 @@ def electing(manager_for, embedded, lease=60, **options):
     return labelling(manager_for, embedded, leader_election=election, **options)
 
 
+@pytest.mark.requirement("FAULT-35", "FIELD-81", "RUNTIME-74")
 def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, client, manager_for, quiet):
     leader = electing(manager_for, embedded, lease=4).start()
     eventually(leader.manager.leadership.is_leader)
@@ -319,6 +324,7 @@ def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, clien
         group.signal()
 
 
+@pytest.mark.requirement("RUNTIME-73")
 def test_a_short_outage_of_the_lease_is_survived(embedded, client, manager_for, quiet):
     leader = electing(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
@@ -341,6 +347,7 @@ def test_jobs_of_another_namespace_do_not_reach_an_informer_of_one(embedded, cli
     assert informer.lister.get("j", "kube-system") is None
 
 
+@pytest.mark.requirement("FAULT-29", "FIELD-84")
 def test_a_lease_is_renewed_beside_a_queue_of_limited_requests(embedded, manager_for, quiet):
     """Renewals have a client of their own: requests that wait for their turn do not hold them up."""
     leader = electing(manager_for, embedded, queries_per_second=1.0, burst=1).start()

@@ -1,8 +1,10 @@
 """The Cluster that machines belong to is deleted, or not there yet, while their window is open."""
 
+import pytest
 from scheduled.world import cluster_for
 
 
+@pytest.mark.requirement("SCHEDULE-54")
 def test_a_cluster_that_is_deleted_in_an_open_window_goes_and_comes_back_with_its_machine(world):
     kinds = world.capi.kinds
     world.declare()

@@ -25,6 +25,7 @@ def limits(world):
     return [spec["deletion"].get(f"{name}Seconds") for name in fields]
 
 
+@pytest.mark.requirement("SCHEDULE-38")
 def test_a_window_makes_the_machine_and_its_end_removes_all_of_it(world):
     world.declare()
     world.ready()
@@ -48,6 +49,7 @@ def take_limits_off(world):
     return world.patch(world.capi.kinds.machine, "web", {"spec": none if world.capi.kinds.old else {"deletion": None}})
 
 
+@pytest.mark.requirement("SCHEDULE-44")
 def test_what_is_to_be_made_is_recorded_before_anything_is_made(world):
     world.declare()
     world.ready()
@@ -74,6 +76,7 @@ def test_the_machine_is_known_by_its_uid_and_limits_every_part_of_its_deletion(w
     assert limits(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.old else [1, 300, 10])
 
 
+@pytest.mark.requirement("SCHEDULE-48")
 def test_pods_leave_before_the_machine_does_and_nothing_new_lands_there(world):
     world.declare()
     world.ready()
@@ -89,6 +92,7 @@ def test_pods_leave_before_the_machine_does_and_nothing_new_lands_there(world):
     assert world.raw(resources.PODS, "a") is None
 
 
+@pytest.mark.requirement("SCHEDULE-48")
 def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_waits_for_it(world):
     world.declare()
     world.ready()
@@ -103,6 +107,7 @@ def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_w
     assert took < 60
 
 
+@pytest.mark.requirement("SCHEDULE-47")
 def test_infrastructure_goes_after_its_machine_and_never_from_under_it(world):
     """Cluster API deletes the parts of a Machine that goes; what a Machine left behind is ours to delete."""
     world.declare()
@@ -125,6 +130,7 @@ def test_infrastructure_goes_after_its_machine_and_never_from_under_it(world):
     assert deleted == ["machines/web", "simulatedbootstraps/web", "simulatedchassis/web"]
 
 
+@pytest.mark.requirement("SCHEDULE-48")
 def test_the_kill_switch_waits_for_no_pod(world):
     world.declare()
     world.ready()
@@ -152,6 +158,7 @@ def test_a_machine_that_a_hand_deleted_is_drained_within_our_limit_and_made_agai
     assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
+@pytest.mark.requirement("SCHEDULE-45")
 def test_remains_of_a_machine_are_never_used_for_the_next_one(world):
     """A hand takes the Machine away while its window is open; its infrastructure takes its time to follow."""
     world.declare({"stopSeconds": 200})
@@ -180,6 +187,7 @@ def test_a_machine_without_a_node_says_why_and_leaves_at_once(world, fault, told
     assert world.until("gone", lambda: not world.parts) < 60
 
 
+@pytest.mark.requirement("SCHEDULE-54")
 def test_a_machine_whose_cluster_is_not_there_says_so_and_serves_when_it_is(world):
     """Cluster API would write not a word to such a Machine, and never delete it."""
     world.declare(clusterName="hom")
@@ -242,6 +250,7 @@ def test_a_deleted_scheduled_machine_takes_its_machine_along(world):
     assert world.parts == []
 
 
+@pytest.mark.requirement("SCHEDULE-53")
 def test_a_deletion_in_the_foreground_takes_no_machine_from_under_its_pods(world):
     """Argo CD deletes like that: what has an owner goes at once, and what that one owns as well."""
     world.declare()
@@ -260,6 +269,7 @@ def test_a_deletion_in_the_foreground_takes_no_machine_from_under_its_pods(world
     assert world.parts == []
 
 
+@pytest.mark.requirement("SCHEDULE-55")
 def test_a_node_of_another_cluster_is_left_to_cluster_api(world):
     """This cluster has a node of that name, too: it is nobody's business."""
     world.declare({"fault": "NoNode"}, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])

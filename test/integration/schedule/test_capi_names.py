@@ -83,6 +83,7 @@ def test_a_name_that_gets_free_is_found_within_five_minutes_or_as_soon_as_the_sp
     assert world.until("made", lambda: "machine" in world.parts) <= 1
 
 
+@pytest.mark.requirement("SCHEDULE-45")
 def test_what_is_on_its_way_out_is_waited_for(world):
     kind = world.capi.kinds.chassis
     world.create(kind, body_of(world, "chassis", finalizers=["example.com/slow"]))
@@ -95,6 +96,7 @@ def test_what_is_on_its_way_out_is_waited_for(world):
     world.ready()
 
 
+@pytest.mark.requirement("SCHEDULE-46")
 def test_kinds_that_are_edited_while_the_machine_serves_leave_nothing_behind(world):
     world.declare()
     world.ready()
@@ -112,6 +114,7 @@ def test_kinds_that_are_edited_while_the_machine_serves_leave_nothing_behind(wor
     assert f"KubeadmConfig is not served in bootstrap.cluster.x-k8s.io/{version}: install its" in world.said()[1]
 
 
+@pytest.mark.requirement("SCHEDULE-46")
 def test_parts_whose_machine_was_never_made_are_found_whatever_the_spec_names_by_then(world):
     """The Machine is refused, and in that moment somebody names other kinds. Then the window closes."""
 

@@ -35,6 +35,7 @@ def client(control_plane):
     made.close()
 
 
+@pytest.mark.requirement("SCHEDULE-51")
 def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(control_plane, namespace, client):
     """Its node is the cluster's own, so it has the namespace's name, which nobody else has."""
     control_plane.install_crds(CRDS)

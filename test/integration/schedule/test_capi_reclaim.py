@@ -25,6 +25,7 @@ def handled(world):
     return taken is not None and taken.handled_at is not None
 
 
+@pytest.mark.requirement("RECLAIM-17")
 def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(world):
     world.declare(killIfCommands=["java"])
     world.ready()
@@ -42,6 +43,7 @@ def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(worl
     assert world.parts == []
 
 
+@pytest.mark.requirement("RECLAIM-41")
 def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world):
     world.declare()
     world.ready()
@@ -61,6 +63,7 @@ def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world
     assert world.until("back", lambda: "machine" in world.parts, within=600) < 30
 
 
+@pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("write", range(1, 14))
 def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, write):
     world.declare()
@@ -73,6 +76,7 @@ def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, w
     assert world.parts == []
 
 
+@pytest.mark.requirement("RECLAIM-53")
 @pytest.mark.parametrize("write", range(1, 6))
 def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):
     world.declare()
@@ -87,6 +91,7 @@ def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):
     assert world.read().status.reclaim.returns == 1
 
 
+@pytest.mark.requirement("FIELD-181")
 def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
     world.declare(killIfCommands=["java"])
     world.ready()

@@ -1,5 +1,6 @@
 """The component's role, judged by a machine's whole life under it."""
 
+import pytest
 from scheduled.world import MANAGER, CapiWorld
 
 from homelab_api.fivespot.v1alpha1 import GROUP, LABEL_SCHEDULED_MACHINE
@@ -21,6 +22,7 @@ def grant(world):
             world.create(resource, body)
 
 
+@pytest.mark.requirement("SCHEDULE-58")
 def test_a_machine_lives_under_the_shipped_roles_and_uses_every_right_on_its_parts():
     decisions = []
     with CapiWorld(server=ApiServerOptions(rbac=True)) as world:

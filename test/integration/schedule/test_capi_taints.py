@@ -44,6 +44,7 @@ def test_taints_come_change_and_go_with_the_spec(served):
     assert served.read().status.applied_node_taints == []
 
 
+@pytest.mark.requirement("SCHEDULE-61")
 def test_a_taint_of_somebody_else_is_never_taken_and_keeps_nothing_of_the_rest_from_being_done(served):
     others_taint(served, {**GPU, "value": "a100"}, NIGHT)
     served.edit(nodeTaints=[NIGHT, GPU, {"key": "example.com/day", "effect": "NoSchedule"}])
@@ -57,6 +58,7 @@ def test_a_taint_of_somebody_else_is_never_taken_and_keeps_nothing_of_the_rest_f
     assert taints(served) == ["example.com/gpu=a100"]
 
 
+@pytest.mark.requirement("SCHEDULE-60")
 def test_an_equal_taint_of_somebody_else_stays_theirs(served):
     others_taint(served, GPU, NIGHT)
     served.edit(nodeTaints=[NIGHT, GPU])
@@ -86,6 +88,7 @@ def test_a_new_node_object_starts_anew(served):
     assert served.read().status.applied_node_taints == []
 
 
+@pytest.mark.requirement("SCHEDULE-59")
 def test_a_taint_that_somebody_adds_at_the_same_moment_is_not_lost(served):
     """The node changes between the look and the write: the write is refused, and decided anew."""
     look = served.backend.look
@@ -103,6 +106,7 @@ def test_a_taint_that_somebody_adds_at_the_same_moment_is_not_lost(served):
     assert taints(served) == ["example.com/disk=", "example.com/gpu=", "example.com/night=yes"]
 
 
+@pytest.mark.requirement("SCHEDULE-62")
 def test_a_node_that_outlives_its_machine_is_closed_between_windows_and_loses_every_mark_with_its_schedule(served):
     """Cluster API deletes no node of a Cluster whose control plane it does not know; its kubelet may go on."""
     served.patch(served.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})

@@ -1,5 +1,7 @@
 """What finos/5-spot left behind."""
 
+import pytest
+
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
 
 
@@ -9,6 +11,7 @@ def named(world, kind):
     return {**where, "kind": kind.kind, "name": "web"}
 
 
+@pytest.mark.requirement("SCHEDULE-30")
 def test_what_finos_5_spot_made_is_taken_over_and_removed_like_our_own(world):
     """Its Machine is owned and unmarked; the parts have a label alone until Cluster API gives them to the Machine."""
     made = world.declare()

@@ -3,6 +3,7 @@
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+import pytest
 import yaml
 
 from homelab_api import names
@@ -31,6 +32,7 @@ def samples(kind):
     return [kind.from_json(body) for body in found]
 
 
+@pytest.mark.requirement("CHANGE-6")
 def test_the_kustomization_of_the_crds_lists_every_one():
     (body,) = documents("crd/kustomization.yaml")
     assert body["resources"] == [f"bases/{path.name}" for path in sorted((CONFIG / "crd" / "bases").glob("*.yaml"))]
@@ -43,6 +45,7 @@ def test_the_kustomization_of_the_samples_switches_nothing_on():
     assert kinds == {"Group", "Node"}
 
 
+@pytest.mark.requirement("CLAIM-211")
 def test_the_sample_pool_adopts_machines_that_run_and_says_why():
     (group,) = samples(Group)
     assert group.spec.adopt_running_machines

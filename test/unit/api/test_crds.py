@@ -82,6 +82,7 @@ def printed(kind, *, wide):
     return [column["name"] for column in columns if wide or not column.get("priority")]
 
 
+@pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
 def test_the_committed_files_are_what_the_types_say():
     assert load("generate_crds").differing() == [], "run hack/generate_crds.py and commit what it writes"
 
@@ -244,6 +245,7 @@ def test_no_word_that_a_person_writes_is_read_as_something_else():
             assert not truths & {word.lower() for word in written}, f"{kind}.spec{path}"
 
 
+@pytest.mark.requirement("CLAIM-5")
 def test_a_slot_has_no_field_for_an_intent():
     spec = dict(roots())["Node"]["properties"]["spec"]["properties"]
     assert not {name for name in spec if "desired" in name.lower() or "state" in name.lower()}

@@ -26,6 +26,7 @@ def generator():
     return module
 
 
+@pytest.mark.requirement("CHANGE-5", "CHANGE-9")
 def test_the_committed_documents_are_what_the_code_says(generator):
     assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
 
@@ -50,6 +51,7 @@ def test_the_table_of_the_law_has_every_row(generator):
     assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in LAW]
 
 
+@pytest.mark.requirement("CHANGE-6")
 def test_the_reference_names_every_field_of_every_kind(generator):
     page = generator.api_page()
     types = [*vars(v2alpha1).values(), *vars(v1alpha1).values()]

@@ -102,6 +102,7 @@ def stricter(ours, theirs):
         yield "x-kubernetes-preserve-unknown-fields"
 
 
+@pytest.mark.requirement("SCHEDULE-28")
 @pytest.mark.parametrize("path", ACCEPTED)
 def test_no_value_is_refused_that_the_original_accepts(path):
     ours = dict(OURS[path])

@@ -56,11 +56,13 @@ def condition_reasons(tree):
                 yield member, text
 
 
+@pytest.mark.requirement("CHANGE-1", "CHANGE-3")
 @pytest.mark.parametrize("name", sorted({entry.value for words in VOCABULARIES for entry in words}))
 def test_every_reason_and_condition_has_a_page(name):
     assert name in PAGES, f"write docs/reasons/{name}.md and run hack/generate_docs.py"
 
 
+@pytest.mark.requirement("CHANGE-4")
 def test_every_event_has_a_page():
     said = {text for path, tree in trees() for text in event_reasons(path, tree)}
     assert said <= PAGES.keys(), f"write pages in docs/reasons for {sorted(said - PAGES.keys())}"
@@ -95,6 +97,7 @@ def test_every_word_of_a_schedule_is_said_somewhere(words):
     assert {entry.name for entry in words} - said == set(), "what no code says is no word yet"
 
 
+@pytest.mark.requirement("CHANGE-1")
 @pytest.mark.parametrize("reason", MachineReason)
 def test_every_reason_of_a_schedule_is_in_the_table_of_a_condition_or_an_event(reason):
     in_tables = [kind for kind in MachineCondition if re.search(rf"^\|.*`{reason}`.*\|", PAGES[kind], re.MULTILINE)]

@@ -2,6 +2,8 @@
 
 import hashlib
 
+import pytest
+
 from homelab_api import names
 from homelab_api.crd import definitions
 from homelab_api.revision import FIELDS, SCHEMA
@@ -17,6 +19,7 @@ def fields(schema, path):
             yield from fields(part, f"{path}.{name}")
 
 
+@pytest.mark.requirement("CHANGE-7")
 def test_other_fields_take_a_new_number():
     crds = definitions()
     lines = [

@@ -28,6 +28,7 @@ def test_the_site_has_no_broken_link_no_orphan_and_loads_nothing_from_another_ho
     assert "<title>Commands" in (tmp_path / "cli.html").read_text("utf-8")
 
 
+@pytest.mark.requirement("CHANGE-11")
 def test_the_page_of_commands_is_what_they_say():
     python("hack/generate_cli.py", "--check")
 

@@ -36,6 +36,7 @@ def rival(store, claim_of, slot, **how):
     return store.put(claim_of(slot, name=how.pop("name", "by-hand"), **how))
 
 
+@pytest.mark.requirement("CLAIM-127", "STATE-151")
 def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, settings, slot):
     claim = factory.create(slot, Request(Call.INCREASE_SIZE, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
@@ -49,17 +50,20 @@ def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, s
     assert not claim.committed
 
 
+@pytest.mark.requirement("CLAIM-110", "STATE-80")
 def test_the_deadline_is_never_earlier_than_the_boot_budget(factory, clock, settings, slot):
     claim = factory.create(slot, Request(Call.MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 
+@pytest.mark.requirement("CLAIM-111", "STATE-80")
 def test_a_slow_startup_job_moves_the_deadline_by_its_excess(factory, clock, settings, store, slot_of):
     slot = store.put(slot_of("w2", startupPodSpec={"image": "wol", "timeoutSeconds": 400}))
     claim = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget + 100)
 
 
+@pytest.mark.requirement("CLAIM-30", "STATE-147")
 def test_a_second_creator_with_the_same_knowledge_is_told_which_claim_has_the_slot(factory, clock, store, slot):
     first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     with pytest.raises(SlotTakenError, match=f'"w1" already has the live claim "{first.name}" in phase "pending"'):
@@ -67,6 +71,7 @@ def test_a_second_creator_with_the_same_knowledge_is_told_which_claim_has_the_sl
     assert [claim.uid for claim in live(store)] == [first.uid]
 
 
+@pytest.mark.requirement("CLAIM-31")
 def test_an_ended_claim_with_the_name_makes_the_creator_wait_for_its_digest(factory, clock, store, slot):
     first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
@@ -77,6 +82,7 @@ def test_an_ended_claim_with_the_name_makes_the_creator_wait_for_its_digest(fact
     assert second.name == claim_name("w1", slot.uid, first.uid)
 
 
+@pytest.mark.requirement("CLAIM-31")
 def test_without_a_digest_the_wait_ends_within_a_second_and_the_slot_is_taken(factory, clock, store, slot):
     first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
@@ -94,6 +100,7 @@ def test_the_wait_for_the_digest_ends_when_the_ended_claim_is_collected(factory,
     assert factory.create(slot, BY_HAND, read_at=clock.monotonic()).name == first.name
 
 
+@pytest.mark.requirement("CLAIM-35")
 def test_a_cancelled_pending_claim_leaves_its_name_free(factory, clock, store, slot):
     first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert factory.withdraw(first, Reason.DELETED_BY_HAND)
@@ -102,6 +109,7 @@ def test_a_cancelled_pending_claim_leaves_its_name_free(factory, clock, store, s
     assert second.uid != first.uid
 
 
+@pytest.mark.requirement("CLAIM-32")
 def test_a_read_older_than_ten_seconds_is_repeated_before_the_create(factory, clock, store, slot):
     read_at = clock.monotonic()
     store.change(slot, {"status": {"lastClaim": {"name": "x", "uid": "ended", "phase": "completed"}}})
@@ -126,6 +134,7 @@ def test_a_slot_that_is_being_deleted_is_not_claimed(factory, clock, store, slot
         factory.create(marked, BY_HAND, read_at=clock.monotonic())
 
 
+@pytest.mark.requirement("CLAIM-33")
 def test_a_live_claim_that_was_there_before_wins_and_ours_is_withdrawn(factory, clock, store, slot, claim_of):
     other = rival(store, claim_of, slot, created=clock.now() - timedelta(seconds=30))
     with pytest.raises(SlotTakenError, match='live claim "by-hand"'):
@@ -133,6 +142,7 @@ def test_a_live_claim_that_was_there_before_wins_and_ours_is_withdrawn(factory, 
     assert [claim.uid for claim in live(store)] == [other.uid]
 
 
+@pytest.mark.requirement("CLAIM-33")
 def test_a_claim_created_after_ours_is_withdrawn_if_nothing_was_done_with_it(factory, clock, store, slot, claim_of):
     store.faults.append(
         Fault(verb="list", meanwhile=lambda: rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1)))
@@ -168,6 +178,7 @@ def test_if_the_newer_claim_moves_before_it_can_be_withdrawn_ours_goes(factory, 
     assert [claim.name for claim in live(store)] == ["by-hand"]
 
 
+@pytest.mark.requirement("CLAIM-33")
 def test_two_creators_that_see_each_other_leave_exactly_one_claim(factory, clock, store, settings, slot, slot_of):
     # The second creator read the slot with another digest, so its name differs and the server admits both.
     stale = slot_of("w1", uid=slot.uid, status={"lastClaim": {"name": "x", "uid": "old", "phase": "completed"}})
@@ -190,6 +201,7 @@ def test_claims_of_other_slots_are_no_rivals(factory, clock, store, slot, slot_o
     assert factory.create(slot, BY_HAND, read_at=clock.monotonic()).slot_name == "w1"
 
 
+@pytest.mark.requirement("CLAIM-38")
 @pytest.mark.parametrize("error", [TransportError("reset"), InternalServerError("boom", status=500)])
 def test_a_create_whose_reply_is_lost_is_found_again_and_not_made_twice(factory, clock, store, slot, error):
     store.faults.append(Fault(error, verb="create", committed=True))
@@ -203,6 +215,7 @@ def test_a_create_that_never_arrived_is_repeated(factory, clock, store, slot):
     assert [other.uid for other in store.all(NodeClaim)] == [claim.uid]
 
 
+@pytest.mark.requirement("CLAIM-38")
 def test_a_lost_reply_does_not_make_another_creators_claim_ours(factory, clock, store, slot, claim_of):
     name = claim_name("w1", slot.uid, "")
     store.faults.append(
@@ -232,6 +245,7 @@ def test_a_refusal_by_admission_is_passed_on_with_its_message(factory, clock, st
         factory.create(slot, BY_HAND, read_at=clock.monotonic())
 
 
+@pytest.mark.requirement("CLAIM-95")
 def test_a_withdrawn_committed_claim_is_marked_with_its_reason(factory, clock, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="ready")
     assert factory.withdraw(claim, Reason.NODE_DELETED)
@@ -265,6 +279,7 @@ def test_the_drain_limit_is_written_with_the_reason(factory, store, slot, claim_
     assert [verb for verb, *_ in store.writes] == ["patch", "delete"]
 
 
+@pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize(
     ("first", "then", "left"),
     [

@@ -14,6 +14,7 @@ def test_a_claim_name_is_the_slot_name_and_eight_hex_digits():
     assert int(name[-8:], 16) >= 0
 
 
+@pytest.mark.requirement("CLAIM-30")
 def test_a_claim_name_repeats_for_the_same_digest_and_changes_with_slot_or_digest():
     first = names.claim_name("worker-01", UID, "a")
     assert names.claim_name("worker-01", UID, "a") == first
@@ -21,12 +22,14 @@ def test_a_claim_name_repeats_for_the_same_digest_and_changes_with_slot_or_diges
     assert names.claim_name("worker-01", "another-uid", "a") != first
 
 
+@pytest.mark.requirement("CLAIM-226")
 def test_a_text_that_fits_stays_as_it_is_and_one_letter_more_is_cut():
     assert names.shortened("worker-01", UID, 63) == "worker-01"
     assert names.shortened("x" * 63, UID, 63) == "x" * 63
     assert names.shortened("x" * 64, UID, 63) == "x" * 54 + "-3f0c9a52"
 
 
+@pytest.mark.requirement("CLAIM-226")
 def test_a_long_text_is_cut_and_ends_with_eight_hex_digits_of_the_uid():
     short = names.shortened("x" * 80, UID, 63)
     assert short == "x" * 54 + "-3f0c9a52"
@@ -41,6 +44,7 @@ def test_a_uid_that_is_no_uuid_gives_eight_hex_digits_too():
     assert len(names.shortened("x" * 80, "zz", 63).rsplit("-", 1)[1]) == 8
 
 
+@pytest.mark.requirement("CLAIM-226")
 @given(st.text("abcdefghij-.", min_size=1, max_size=120), st.sampled_from(["startup", "shutdown-12345", "reclaim"]))
 def test_a_job_name_always_fits_into_a_label(base, suffix):
     base = "a" + base

@@ -46,6 +46,7 @@ def named(found):
     return sorted(claim.name for claim in found)
 
 
+@pytest.mark.requirement("CLAIM-8")
 def test_a_slots_claims_are_selected_by_the_server_and_by_the_field_alone(store):
     reader = Reader(store)
     assert named(claims_of_slots(reader, "x", {"rack-1"})) == ["a", "c"]

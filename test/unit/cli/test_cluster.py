@@ -69,6 +69,7 @@ def test_a_refusal_names_the_server_and_ends_the_start(server, status, said):
     assert server.config.host in str(failure.value)
 
 
+@pytest.mark.requirement("FIELD-9")
 @pytest.mark.parametrize(("last", "ends"), [(200, "far enough"), (403, "does not allow it"), ("stop", "")])
 def test_in_its_pod_a_manager_waits_for_the_server_and_says_so(server, monkeypatch, last, ends):
     server.status, later = None, [503, 429, last]

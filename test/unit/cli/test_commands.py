@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from typer.testing import CliRunner
 
 import homelab_autoscaler.cli
@@ -19,6 +20,7 @@ def modules_with_an_app():
                     yield path.stem
 
 
+@pytest.mark.requirement("CHANGE-11")
 def test_every_module_with_a_command_is_one_of_the_commands():
     assert sorted(entry.module for entry in COMMANDS.values()) == sorted(modules_with_an_app())
 

@@ -62,6 +62,7 @@ def test_outside_its_hours_a_slot_says_until_when_and_how_to_have_it_all_the_sam
     assert exits(scope, settings) == ["you can homelab-autoscaler claim worker-01"]
 
 
+@pytest.mark.requirement("FIELD-1")
 @pytest.mark.parametrize("tries_left", [0, 1, 2])
 def test_a_rest_is_told_only_of_a_slot_that_rests(make, settings, tries_left):
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
@@ -70,6 +71,7 @@ def test_a_rest_is_told_only_of_a_slot_that_rests(make, settings, tries_left):
     assert told(make.scope(slot=slot), settings) == ([] if tries_left else rest)
 
 
+@pytest.mark.requirement("FIELD-12")
 def test_an_instant_of_another_day_has_its_date(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
     (line,) = told(make.scope(claim, node=make.node()), settings)

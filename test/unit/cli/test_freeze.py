@@ -30,6 +30,7 @@ def pool(make):
     return made
 
 
+@pytest.mark.requirement("FREEZE-11")
 def test_status_and_explain_say_until_when_a_pool_is_frozen_and_why(make, settings, pool):
     frozen = pool(until=60)
     [line] = [

@@ -125,6 +125,7 @@ spec: {nodeReadinessTaints: %s}
 """
 
 
+@pytest.mark.requirement("CLAIM-228")
 def test_startup_taints_are_a_flag_per_key_of_all_groups(tmp_path):
     taints = "[{key: b.example/cold, effect: NoSchedule}, {key: a.example/net, effect: NoExecute}]"
     (tmp_path / "one.yaml").write_text(GROUPS % ("one", taints))

@@ -35,6 +35,7 @@ def volumes(*secrets):
     return [{"name": f"v{i}", "mountPath": f"/{i}", "secretName": name} for i, name in enumerate(secrets)]
 
 
+@pytest.mark.requirement("CLAIM-224")
 def test_the_managers_own_account_and_every_secret_of_its_own_are_forbidden_without_a_flag(make):
     policy = AdmissionFlags().policy("homelab-autoscaler", GRPC)
     slot = slot_with(make, serviceAccount="homelab-autoscaler", volumes=volumes(*SECRETS, "bmc"))

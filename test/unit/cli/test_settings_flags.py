@@ -27,6 +27,7 @@ def app(seen):
     return application
 
 
+@pytest.mark.requirement("CLAIM-126")
 def test_every_setting_has_a_flag_and_a_variable_in_the_help(app):
     text = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "400", "TERMINAL_WIDTH": "400"}).stdout
 

@@ -33,6 +33,7 @@ def test_nothing_is_said_of_a_slot_that_a_manager_has_looked_at(make):
     assert warning(Cluster(None), [found], "lab") == ""
 
 
+@pytest.mark.requirement("FIELD-125")
 @pytest.mark.parametrize(
     ("others", "said"),
     [

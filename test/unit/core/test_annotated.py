@@ -43,6 +43,7 @@ def test_what_we_wrote_is_read_back():
     assert annotated.count("17") == annotated.count(17) == 17
 
 
+@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", LEDGERS, ids=lambda text: text[:24])
 def test_a_broken_ledger_can_be_computed_with(make, settings, text):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: text}})
@@ -55,6 +56,7 @@ def test_a_broken_ledger_can_be_computed_with(make, settings, text):
     assert ShutdownLedger.read(again).releases == (now,)
 
 
+@pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", [*(value for value in NONSENSE if isinstance(value, str)), *ENDS_OF_TIME])
 @pytest.mark.parametrize("key", [names.ANNOTATION_LOCK_TIMESTAMP, names.ANNOTATION_LOCK_TIMEOUT])
 def test_a_broken_lock_can_be_computed_with(make, key, text):

@@ -18,6 +18,7 @@ def last(make, attempt, streak=None, **fields):
     )
 
 
+@pytest.mark.requirement("CLAIM-128", "STATE-88")
 @pytest.mark.parametrize(
     ("attempt", "streak", "expected"),
     [(1, -60, 2), (2, -60, 3), (3, -60, 4), (1, None, 1), (2, None, 1), (7, None, 1), (3, -1801, 1), (2, -90000, 3)],
@@ -30,17 +31,20 @@ def test_the_first_claim_of_a_slot_is_attempt_one(make):
     assert seed_attempt(None, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
 
 
+@pytest.mark.requirement("CLAIM-135", "STATE-92")
 def test_a_claim_by_hand_restarts_a_spent_streak_but_not_a_running_one(make):
     assert seed_attempt(last(make, 3, -1), Call.MANUAL, make.now, SETTINGS) == 1
     assert seed_attempt(last(make, 2, -1), Call.MANUAL, make.now, SETTINGS) == 3
 
 
+@pytest.mark.requirement("CLAIM-134")
 def test_a_slot_is_exhausted_from_the_third_failure_until_its_rest_is_over(make):
     assert not exhausted(last(make, 2, -1), make.now, SETTINGS)
     assert exhausted(last(make, 3, -1799), make.now, SETTINGS)
     assert not exhausted(last(make, 3, -1800), make.now, SETTINGS)
 
 
+@pytest.mark.requirement("CLAIM-135")
 def test_with_a_rest_of_zero_only_a_hand_ends_exhaustion(make):
     forever = Settings(exhausted_after=0)
     assert exhausted(last(make, 3, -10_000_000), make.now, forever)
@@ -48,6 +52,7 @@ def test_with_a_rest_of_zero_only_a_hand_ends_exhaustion(make):
     assert seed_attempt(last(make, 3, -10_000_000), Call.MANUAL, make.now, forever) == 1
 
 
+@pytest.mark.requirement("CLAIM-133")
 @pytest.mark.parametrize("reason", [reason for reason in Reason if reason in STREAK_REASONS])
 def test_a_boot_that_failed_by_itself_extends_the_streak(make, reason):
     asked = {"powerRequestedAt": make.at(-600).isoformat()}
@@ -69,6 +74,7 @@ def test_a_deadline_that_passed_before_the_machine_was_asked_to_start_is_no_fail
     assert (kept.attempt, kept.streak_at) == (1, make.at(-900))
 
 
+@pytest.mark.requirement("CLAIM-133", "STATE-90")
 @pytest.mark.parametrize(
     "reason", ["Superseded", "SlotDeleted", "EmergencyReclaim", "AttemptLimitExceeded", "InvalidSlot"]
 )
@@ -78,6 +84,7 @@ def test_an_end_that_says_nothing_about_the_machine_leaves_the_streak(make, reas
     assert (kept.attempt, kept.streak_at) == (2, make.at(-900))
 
 
+@pytest.mark.requirement("CLAIM-132", "STATE-90")
 def test_completed_without_ready_does_not_reset_the_attempts(make):
     claim = make.claim(phase="completed", reason="NodeDeleted", attempt=3, finishedAt=make.at(0).isoformat())
     kept = digest(claim, last(make, 2, -900))
@@ -90,6 +97,7 @@ def test_the_digest_says_when_somebody_withdrew_the_claim(make, marked, withdraw
     assert digest(claim, None).withdrawn_at == (make.at(withdrawn) if withdrawn else None)
 
 
+@pytest.mark.requirement("CLAIM-131")
 @pytest.mark.parametrize(("phase", "reason"), [("completed", "NodeDeleted"), ("failed", "MachineGone")])
 def test_reaching_ready_ends_the_streak_however_the_claim_ends(make, phase, reason):
     claim = make.claim(

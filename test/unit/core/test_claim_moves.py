@@ -10,6 +10,7 @@ def legal(origin, to):
     return to in LEGAL_MOVES[origin]
 
 
+@pytest.mark.requirement("CLAIM-21", "STATE-9", "STATE-60")
 @pytest.mark.parametrize("origin", ClaimPhase)
 @pytest.mark.parametrize("to", ClaimPhase)
 def test_only_the_moves_of_the_table_are_legal(origin, to):
@@ -23,6 +24,7 @@ def test_only_the_moves_of_the_table_are_legal(origin, to):
     assert legal(origin, to) is (to in expected[origin])
 
 
+@pytest.mark.requirement("CLAIM-78", "STATE-60")
 @pytest.mark.parametrize("origin", ClaimPhase)
 @pytest.mark.parametrize("to", ClaimPhase)
 @pytest.mark.parametrize("reason", Reason)
@@ -34,6 +36,7 @@ def test_a_move_that_is_not_listed_raises_and_names_both_phases(origin, to, reas
             check_move("c", origin, to, reason)
 
 
+@pytest.mark.requirement("STATE-86")
 def test_a_ready_machine_is_never_failed_by_a_boot_deadline():
     assert Reason.DEADLINE_EXCEEDED not in LEGAL_MOVES[READY][FAILED]
     assert Reason.ATTEMPT_LIMIT_EXCEEDED not in LEGAL_MOVES[READY][FAILED]

@@ -89,6 +89,7 @@ def test_a_server_that_sheds_load_is_not_called_a_budget(clock, make):
 FORBIDDEN = ForbiddenError("not for a manager", status=403)
 
 
+@pytest.mark.requirement("FIELD-165")
 @pytest.mark.parametrize(
     ("refused", "leaving", "barred"),
     [

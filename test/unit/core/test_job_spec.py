@@ -20,6 +20,7 @@ def build(make, claim=None):
     return build_job("j", "startup", make.slot(), claim, PowerCommand(POD), JobOptions(), ["node-worker-02"])
 
 
+@pytest.mark.requirement("CLAIM-151")
 def test_a_lifecycle_job_starts_suspended_runs_once_and_has_an_end(make):
     spec = build(make, make.claim())["spec"]
     assert spec["suspend"] is True
@@ -31,6 +32,7 @@ def test_a_lifecycle_job_starts_suspended_runs_once_and_has_an_end(make):
     assert pod["terminationGracePeriodSeconds"] == 1
 
 
+@pytest.mark.requirement("FIELD-8")
 def test_a_container_asks_for_the_memory_that_it_may_use_unless_its_slot_knows_better(make):
     def resources(command):
         job = build_job("j", "startup", make.slot(), None, command, JobOptions(), [])
@@ -43,6 +45,7 @@ def test_a_container_asks_for_the_memory_that_it_may_use_unless_its_slot_knows_b
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
 
 
+@pytest.mark.requirement("CLAIM-224", "FAULT-124")
 def test_its_pod_is_restricted_and_carries_no_token(make):
     pod = build(make)["spec"]["template"]["spec"]
     assert pod["automountServiceAccountToken"] is False
@@ -54,6 +57,7 @@ def test_its_pod_is_restricted_and_carries_no_token(make):
     assert not {"hostNetwork", "hostPID", "hostIPC"} & set(pod)
 
 
+@pytest.mark.requirement("FAULT-124")
 def test_its_environment_is_what_the_slot_declares_and_its_context_alone(make, monkeypatch):
     for name in ("HTTPS_PROXY", "NO_PROXY", "KUBECONFIG"):
         monkeypatch.setenv(name, "the manager's")
@@ -72,6 +76,7 @@ def test_its_environment_is_what_the_slot_declares_and_its_context_alone(make, m
     assert pod["enableServiceLinks"] is False
 
 
+@pytest.mark.requirement("CLAIM-217")
 def test_it_never_runs_on_a_machine_of_a_pool_and_is_not_evicted_for_one(make):
     template = build(make)["spec"]["template"]
     assert away(template) == (
@@ -100,6 +105,7 @@ def test_its_own_node_is_named_first_and_of_the_others_as_many_as_fit_in_one_ord
     assert named == ["node-worker-01", *others[:255]]
 
 
+@pytest.mark.requirement("FIELD-119")
 def test_a_name_that_no_node_can_have_stays_out_of_the_jobs_of_others(make):
     long = ".".join(["n" * 60] * 4)
     others = ["node-worker-02", "Upper", "with space", "n" * 254, "", "-a", long]
@@ -109,6 +115,7 @@ def test_a_name_that_no_node_can_have_stays_out_of_the_jobs_of_others(make):
     assert named == ["node-worker-01", long, "node-worker-02"]
 
 
+@pytest.mark.requirement("CLAIM-150", "STATE-153")
 def test_the_claim_is_its_controller_owner_and_the_slot_the_second(make):
     owners = build(make, make.claim())["metadata"]["ownerReferences"]
     assert [(owner["kind"], owner.get("controller")) for owner in owners] == [("NodeClaim", True), ("Node", None)]
@@ -116,6 +123,7 @@ def test_the_claim_is_its_controller_owner_and_the_slot_the_second(make):
     assert [(owner["kind"], owner.get("controller")) for owner in alone] == [("Node", True)]
 
 
+@pytest.mark.requirement("FAULT-129")
 def test_secrets_reach_the_script_as_files_and_its_context_cannot_be_forged(make):
     pod = build(make, make.claim())["spec"]["template"]["spec"]
     assert pod["volumes"] == [{"name": "bmc", "secret": {"secretName": "bmc-01"}}]
@@ -124,6 +132,7 @@ def test_secrets_reach_the_script_as_files_and_its_context_cannot_be_forged(make
     assert env["MAC"] == "aa:bb"
 
 
+@pytest.mark.requirement("CLAIM-142", "FAULT-131")
 def test_names_are_deterministic_and_fit_into_a_label(make):
     assert startup_job_name("worker-01-7f4b9c00", "u") == "worker-01-7f4b9c00-startup"
     assert shutdown_job_name(make.slot(), 4) == "worker-01-shutdown-4"
@@ -140,6 +149,7 @@ def pod_of(make, options=None, **fields):
     return job["spec"]["template"]["spec"]
 
 
+@pytest.mark.requirement("FIELD-191")
 def test_a_token_is_mounted_only_for_an_account_that_the_installation_names(make):
     named = JobOptions(token_accounts=("power-*",))
     for options, account in ((None, "power-1"), (named, "other"), (named, None)):

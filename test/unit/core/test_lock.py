@@ -103,6 +103,7 @@ def held_for(make, annotations, lease=None):
     return seconds
 
 
+@pytest.mark.requirement("CLAIM-170", "STATE-104")
 @pytest.mark.parametrize(
     ("owner", "lease", "ours"),
     [
@@ -148,6 +149,7 @@ def test_without_an_election_nobody_is_a_predecessor(make):
     assert held_for(make, marks(make, owner="you/0"), alone) == 300
 
 
+@pytest.mark.requirement("CLAIM-170")
 @pytest.mark.parametrize(
     ("taken", "timeout", "seconds"),
     [
@@ -190,11 +192,13 @@ UNREADABLE = {
 }
 
 
+@pytest.mark.requirement("STATE-112")
 @pytest.mark.parametrize("broken", UNREADABLE.values(), ids=UNREADABLE)
 def test_a_lock_that_cannot_be_read_holds_one_window_from_its_first_sight(make, broken):
     assert held_for(make, marks(make, **broken)) == WINDOW
 
 
+@pytest.mark.requirement("STATE-112")
 @pytest.mark.parametrize("broken", UNREADABLE.values(), ids=UNREADABLE)
 def test_a_restart_does_not_extend_a_lock_that_cannot_be_read(make, broken):
     slots, locks, clock = world(make, marks(make, **broken))

@@ -1,3 +1,5 @@
+import pytest
+
 from homelab_autoscaler.lifecycle.pool import held_until, last_gone, stragglers, suspicion
 from homelab_autoscaler.settings import Settings
 
@@ -20,6 +22,7 @@ def pool(make, off_at, on=0, marked=0):
     )
 
 
+@pytest.mark.requirement("CLAIM-219")
 def test_three_of_five_machines_going_off_within_two_minutes_make_the_pool_suspect(make):
     found = suspicion(pool(make, [0, 60, 120], on=2), SETTINGS)
     assert found is not None
@@ -27,6 +30,7 @@ def test_three_of_five_machines_going_off_within_two_minutes_make_the_pool_suspe
     assert found.until == make.at(120 + 730)
 
 
+@pytest.mark.requirement("CLAIM-219")
 def test_half_of_the_pool_is_not_more_than_half(make):
     assert suspicion(pool(make, [0, 0, 0], on=3), SETTINGS) is None
 
@@ -64,6 +68,7 @@ def back(make, *times):
     ]
 
 
+@pytest.mark.requirement("CLAIM-221")
 def test_who_is_silent_when_half_are_back_has_its_grace_from_then_on(make):
     claims = pool(make, [0, 0]) + back(make, 400, 300, 500)
     assert suspicion(claims, SETTINGS) is None

@@ -9,6 +9,7 @@ from homelab_autoscaler.phase import MachineState
 TABLE = {(event, origin): to for event, origin, to in EDGES}
 
 
+@pytest.mark.requirement("CLAIM-74", "STATE-53")
 @pytest.mark.parametrize(("event", "origin"), list(itertools.product(Event, MachineState)))
 def test_an_event_moves_along_its_edge_or_raises_and_does_nothing(event, origin):
     machine, done = NodeMachine(origin), []
@@ -22,6 +23,7 @@ def test_an_event_moves_along_its_edge_or_raises_and_does_nothing(event, origin)
         assert done == []
 
 
+@pytest.mark.requirement("CLAIM-73", "STATE-52")
 def test_the_edges_are_those_of_state_management():
     expected = {
         ("StartNode", "shutdown", "startingup"),
@@ -38,6 +40,7 @@ def test_the_edges_are_those_of_state_management():
     assert {(event.value, origin.value, to.value) for event, origin, to in EDGES} == expected
 
 
+@pytest.mark.requirement("CLAIM-75", "STATE-54")
 @pytest.mark.parametrize(("event", "origin", "to"), EDGES)
 def test_work_that_raises_aborts_the_transition(event, origin, to):
     def work():
@@ -51,11 +54,13 @@ def test_work_that_raises_aborts_the_transition(event, origin, to):
     assert machine.state is to
 
 
+@pytest.mark.requirement("CLAIM-75", "CLAIM-76", "STATE-54")
 def test_the_state_is_still_the_old_one_while_the_work_runs():
     machine, seen = NodeMachine(MachineState.SHUTDOWN), []
     machine.fire(Event.START_NODE, lambda: seen.append(machine.state))
     assert seen == [MachineState.SHUTDOWN]
 
 
+@pytest.mark.requirement("CLAIM-76", "STATE-52")
 def test_there_are_no_automatic_transitions():
     assert set(_TABLE.events) == {event.value for event in Event}

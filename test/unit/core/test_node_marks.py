@@ -23,6 +23,7 @@ def test_a_drain_cordons_and_taints_and_says_whose_cordon_it_is(make):
     ]
 
 
+@pytest.mark.requirement("CLAIM-209")
 def test_a_cordon_that_was_there_before_is_not_marked_as_ours(make):
     patch = drain_patch(make.node(cordoned=True), make.now)
     assert "metadata" not in patch
@@ -35,6 +36,7 @@ def test_a_drain_that_runs_already_writes_nothing(make):
     assert drain_patch(node, make.now) == {}
 
 
+@pytest.mark.requirement("CLAIM-209")
 def test_taking_a_drain_back_leaves_the_marks_of_others(make):
     foreign = {"key": "example.com/maintenance", "effect": "NoSchedule"}
     ours = {"key": names.TAINT_DRAINING, "effect": "NoSchedule"}
@@ -44,6 +46,7 @@ def test_taking_a_drain_back_leaves_the_marks_of_others(make):
     assert undrain_patch(marked)["spec"] == {"unschedulable": None, "taints": [foreign]}
 
 
+@pytest.mark.requirement("CLAIM-154")
 def test_a_booted_node_gets_its_pools_labels_and_taints_and_loses_the_autoscalers(make):
     group = make.group(nodeLabels={"tier": "lab"}, nodeTaints=[{"key": "lab", "effect": "NoSchedule"}])
     slot = make.slot(spec={"taintsToRemove": [{"key": "boot", "effect": "NoSchedule"}]})
@@ -66,6 +69,7 @@ def test_a_booted_node_gets_its_pools_labels_and_taints_and_loses_the_autoscaler
     ]
 
 
+@pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize(
     ("call", "scheduled", "spared"),
     [
@@ -109,6 +113,7 @@ def test_a_node_that_is_all_it_should_be_is_not_written(make):
     assert ready_patch(make.node(labels=READY_LABELS), make.slot(), make.group(), make.claim()) == {}
 
 
+@pytest.mark.requirement("CLAIM-67")
 def test_a_foreign_cordon_is_never_lifted(make):
     patch = ready_patch(make.node(cordoned=True, labels=READY_LABELS), make.slot(), make.group(), make.claim())
     assert patch == {}

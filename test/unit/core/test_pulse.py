@@ -34,16 +34,19 @@ def pulse(leases, clock):
     return KubeletPulse(leases, clock, 40)
 
 
+@pytest.mark.requirement("CLAIM-180")
 def test_a_node_that_the_cluster_itself_gave_up_is_silent(make, pulse, leases):
     assert pulse.read(make.node("Unknown", "NodeStatusUnknown")) is Pulse.SILENT
     assert leases.reads == 0
 
 
+@pytest.mark.requirement("CLAIM-180")
 @pytest.mark.parametrize(("status", "reason"), [("False", "KubeletNotReady"), ("Unknown", "NodeStatusNeverUpdated")])
 def test_a_node_that_is_merely_not_ready_is_not_silent(make, pulse, status, reason):
     assert pulse.read(make.node(status, reason)) is Pulse.UNKNOWN
 
 
+@pytest.mark.requirement("CLAIM-180")
 def test_silence_is_forty_seconds_between_two_reads_of_an_unchanged_lease(make, pulse, clock):
     node = make.node("False")
     assert pulse.read(node) is Pulse.UNKNOWN
@@ -53,6 +56,7 @@ def test_silence_is_forty_seconds_between_two_reads_of_an_unchanged_lease(make, 
     assert pulse.read(node) is Pulse.SILENT
 
 
+@pytest.mark.requirement("CLAIM-180")
 def test_a_lease_that_changed_between_two_reads_is_a_kubelet_that_lives_until_it_is_silent(make, pulse, leases, clock):
     node = make.node("False")
     pulse.read(node)

@@ -1,5 +1,7 @@
 from datetime import timedelta
 
+import pytest
+
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.refusals import Place, Refusals
@@ -24,6 +26,7 @@ def whats(refusals):
     return [entry.what for entry in refusals.of(PLACE)]
 
 
+@pytest.mark.requirement("FIELD-170")
 def test_a_request_that_passes_ends_its_own_refusal_and_none_of_a_namesake():
     _, refusals = register()
     with refusals.about(PLACE, "slot"):
@@ -71,6 +74,7 @@ def test_a_refusal_that_keeps_nothing_from_being_tried_does_not_rest():
     assert refusals.resting(PLACE, clock.now()) is None
 
 
+@pytest.mark.requirement("FIELD-140")
 def test_a_refusal_whose_next_try_is_due_and_for_another_pass_to_make_brings_nobody_back_at_once():
     clock, refusals = register()
     with refusals.about(PLACE, "operation"):
@@ -83,6 +87,7 @@ def test_a_refusal_whose_next_try_is_due_and_for_another_pass_to_make_brings_nob
         assert refusals.again_at(PLACE) == clock.now() + timedelta(seconds=300)
 
 
+@pytest.mark.requirement("FIELD-164")
 def test_what_no_pass_comes_to_try_again_is_forgotten_by_the_passes_of_others():
     clock, refusals = register()
     with refusals.about(PLACE, "operation"):

@@ -16,6 +16,7 @@ def test_a_booting_claim_whose_startup_job_waits_for_its_release_still_asks_for_
     assert still_asked(scope, Operation.START_NODE, "uid-worker-01-7f4b9c00", job.uid) == ""
 
 
+@pytest.mark.requirement("CLAIM-143")
 @pytest.mark.parametrize(
     ("scope_of", "why"),
     [
@@ -32,6 +33,7 @@ def test_the_second_read_withdraws_a_boot_whose_reason_is_gone(make, scope_of, w
     assert why in still_asked(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job.uid)
 
 
+@pytest.mark.requirement("CLAIM-146", "STATE-34")
 def test_a_claim_whose_machine_was_asked_to_start_gets_no_second_power_on(make):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
@@ -45,6 +47,7 @@ def test_the_second_read_withdraws_a_shutdown_when_a_claim_wants_the_machine(mak
     assert still_asked(scope, Operation.SHUTDOWN_NODE, "", job.uid)
 
 
+@pytest.mark.requirement("CLAIM-147")
 def test_the_second_read_withdraws_a_shutdown_of_a_machine_that_was_given_back_a_moment_ago(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
@@ -65,6 +68,7 @@ def test_a_promise_that_cannot_be_read_keeps_nothing_on(make, text):
     assert make.scope(node=make.node(), slot=slot).returned_until is None
 
 
+@pytest.mark.requirement("CLAIM-56")
 def test_a_machine_that_is_still_on_after_its_shutdown_job_is_given_time_to_go(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
     jobs = [make.job("shutdown", "Complete", ended=0)]
@@ -95,6 +99,7 @@ def test_a_machine_that_seems_off_with_a_living_kubelet_is_shut_down(make):
     assert fires(scope.law_input()) is Operation.SHUTDOWN_NODE
 
 
+@pytest.mark.requirement("CLAIM-57")
 def test_a_committed_boot_that_never_joined_is_reversed_by_a_shutdown_job(make):
     claim = make.claim(phase="booting", committed=True, marked=True)
     scope = make.scope(claim, pulse=Pulse.MISSING)
@@ -103,12 +108,14 @@ def test_a_committed_boot_that_never_joined_is_reversed_by_a_shutdown_job(make):
     assert not may_release(scope.law_input())
 
 
+@pytest.mark.requirement("CLAIM-181")
 def test_after_its_shutdown_job_a_machine_without_a_node_is_confirmed_off(make):
     claim = make.claim(phase="booting", committed=True, marked=True)
     scope = make.scope(claim, jobs=[make.job("shutdown", "Complete")], pulse=Pulse.MISSING)
     assert may_release(scope.law_input())
 
 
+@pytest.mark.requirement("CLAIM-181", "FIELD-104")
 def test_a_ready_machine_whose_node_object_was_deleted_is_not_off(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
     scope = make.scope(claim, pulse=Pulse.MISSING)
@@ -116,6 +123,7 @@ def test_a_ready_machine_whose_node_object_was_deleted_is_not_off(make):
     assert not may_release(scope.law_input())
 
 
+@pytest.mark.requirement("CLAIM-179", "STATE-65")
 def test_off_is_not_confirmed_before_the_kubelet_was_silent_long_enough(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
     jobs = [make.job("shutdown", "Complete")]
@@ -123,12 +131,14 @@ def test_off_is_not_confirmed_before_the_kubelet_was_silent_long_enough(make):
     assert may_release(make.scope(claim, node=make.node("False"), jobs=jobs, pulse=Pulse.SILENT).law_input())
 
 
+@pytest.mark.requirement("CLAIM-27", "STATE-146")
 def test_while_two_claims_are_live_nothing_fires_and_no_monitor_is_needed(make):
     scope = make.scope(make.claim(phase="booting"), make.claim("newer", created=0), node=make.node())
     assert fires(scope.law_input()) is None
     assert not needed(scope)
 
 
+@pytest.mark.requirement("CLAIM-39")
 def test_a_held_slot_fires_nothing_whatever_it_carries(make):
     for claim in (make.claim(phase="pending"), make.claim(phase="ready", marked=True, committed=True)):
         scope = make.scope(claim, node=make.node(), reclaim=make.reclaim())
@@ -137,6 +147,7 @@ def test_a_held_slot_fires_nothing_whatever_it_carries(make):
         assert not needed(scope)
 
 
+@pytest.mark.requirement("CLAIM-216")
 def test_the_node_that_a_claim_was_committed_to_outlives_a_rename_of_the_slot(make):
     claim = make.claim(phase="ready", committed=True, nodeName="node-old")
     assert make.scope(claim).node_name == "node-old"

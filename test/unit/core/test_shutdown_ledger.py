@@ -17,6 +17,7 @@ def test_a_ledger_survives_its_annotation(make):
     assert ShutdownLedger.read(slot) == ledger
 
 
+@pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_the_seventh_release_within_an_hour_waits_half_an_hour_after_the_sixth(make):
     ledger = ShutdownLedger()
     for minute in range(6):
@@ -60,12 +61,14 @@ def test_a_limit_ends_with_the_drain_that_it_is_for(make, done):
     assert done(ledger, make.now).drain_limit is None
 
 
+@pytest.mark.requirement("CLAIM-137", "STATE-94")
 def test_attempts_count_to_three_then_pause_for_thirty_minutes_then_start_anew(make):
     assert [next_attempt(n, make.now, make.now, SETTINGS) for n in (0, 1, 2)] == [1, 2, 3]
     assert next_attempt(3, make.now, make.at(1), SETTINGS) == make.at(1800)
     assert next_attempt(3, make.now, make.at(1800), SETTINGS) == 1
 
 
+@pytest.mark.requirement("CLAIM-139")
 def test_the_escape_hatch_takes_effect_at_once(make):
     assert next_attempt(0, None, make.now, SETTINGS) == 1
     assert next_attempt(3, None, make.now, SETTINGS) == 1

@@ -19,6 +19,7 @@ def sent(writes, slot):
         return False
 
 
+@pytest.mark.requirement("FIELD-10")
 def test_one_writer_at_a_time_replaces_a_version_and_one_that_fails_holds_nobody_up(make):
     writes, slot = SlotWrites(FakeClock()), make.slot(metadata={"resourceVersion": "7"})
     with writes.replacing(slot):

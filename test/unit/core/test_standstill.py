@@ -40,6 +40,7 @@ def test_a_freeze_reads_what_it_wrote(make, pool):
     assert Freeze.read(pool(freeze.text())) == freeze
 
 
+@pytest.mark.requirement("FREEZE-10")
 def test_a_freeze_ends_at_its_instant_and_not_before(make, frozen):
     group = frozen(0, 60)
     assert standstill(group, make.at(59.9)).text == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
@@ -69,6 +70,7 @@ def test_a_manager_that_only_watches_switches_nothing_whatever_the_pool_says(mak
     assert standstill(None, make.at(0), watching=True).cause is Cause.WATCHING
 
 
+@pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
 def test_the_second_read_refuses_every_release_in_a_frozen_pool(make, frozen, operation):
     boots = operation is Operation.START_NODE
@@ -88,6 +90,7 @@ def kept(claim, group, now):
     return keep_time(claim, group, standstill(group, now), now)
 
 
+@pytest.mark.requirement("FREEZE-4")
 def test_a_claims_time_runs_on_from_the_end_with_what_was_left(make, frozen):
     found = kept(pending(make, 600), frozen(100, 1000), make.at(130))
     assert found == StoodStill(make.at(1000), timedelta(seconds=500))

@@ -69,6 +69,7 @@ OWN = {
 }
 
 
+@pytest.mark.requirement("FREEZE-13")
 @pytest.mark.parametrize("ask", MACHINES.values(), ids=MACHINES)
 def test_what_touches_a_machine_is_never_sent(client, wire, ask):
     with pytest.raises(ForbiddenError, match=r"only watches \(--observe\)"):

@@ -70,6 +70,7 @@ def test_a_shutdown_before_the_last_boot_proves_nothing_of_a_machine_that_kept_i
     assert words.known_of(found) is known
 
 
+@pytest.mark.requirement("FIELD-52")
 @pytest.mark.parametrize("ready", ["True", "False"])
 @pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
 @pytest.mark.parametrize("pulse", [Pulse.UNKNOWN, Pulse.ALIVE, Pulse.MISSING])

@@ -48,6 +48,7 @@ def test_the_manager_writes_where_the_agents_read():
     assert places == {names.AGENT_NAMESPACE}
 
 
+@pytest.mark.requirement("RECLAIM-34")
 def test_the_agent_comes_where_its_label_is_whatever_the_nodes_taints():
     pod = agent_daemon_set()["spec"]["template"]["spec"]
     assert pod["nodeSelector"] == {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED}

@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[3]
 
 
@@ -13,6 +15,7 @@ def checked(root):
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.requirement("CHANGE-8")
 def test_the_committed_chart_is_what_config_says():
     done = checked(ROOT)
     assert done.returncode == 0, done.stderr

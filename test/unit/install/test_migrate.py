@@ -21,6 +21,7 @@ def told(result):
     return "\n".join(result.notes)
 
 
+@pytest.mark.requirement("CLAIM-229")
 @pytest.mark.parametrize("value", ["on", True, "true"])
 def test_a_wish_for_power_is_not_carried_over_and_told_with_what_to_do_instead(value):
     result = migrated(old_node(powerState=value))

@@ -5,6 +5,7 @@ import yaml
 from installed.world import ROOT
 
 
+@pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("file", ["manager/deployment", "agent/daemon_set", "components/cluster-autoscaler/deployment"])
 def test_a_pod_asks_for_all_the_memory_that_it_may_use_and_is_never_throttled(file):
     *_, workload = yaml.safe_load_all((ROOT / f"config/{file}.yaml").read_text())

@@ -76,6 +76,7 @@ def container():
     return found
 
 
+@pytest.mark.requirement("CHANGE-14")
 def test_the_committed_roles_are_what_the_inventory_says():
     assert load("generate_rbac").differing() == [], "run hack/generate_rbac.py and commit what it writes"
 
@@ -99,6 +100,7 @@ def shipped_rules():
     return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
 
 
+@pytest.mark.requirement("FAULT-134")
 def test_no_role_has_a_wildcard():
     for name, rule in shipped_rules():
         assert "*" not in json.dumps(rule), name
@@ -110,6 +112,7 @@ def test_only_the_groups_that_are_providers_alone_are_granted_whole_and_by_their
     assert whole == [["bootstrap.cluster.x-k8s.io"], ["infrastructure.cluster.x-k8s.io"]]
 
 
+@pytest.mark.requirement("FIELD-186")
 def test_secrets_are_never_listed_or_watched_and_are_read_by_name_alone():
     about = [rule for _, rule in shipped_rules() if "secrets" in rule["resources"]]
     assert {verb for rule in about for verb in rule["verbs"]} == {"create", "get", "patch"}
@@ -218,6 +221,7 @@ def test_names_in_the_install_are_the_names_in_the_code():
     assert defaults["webhook_configuration"] == assemble.CONFIGURATION == WEBHOOK_CONFIGURATION
 
 
+@pytest.mark.requirement("FIELD-133")
 def test_admission_is_asked_about_our_kinds_alone_never_for_deletes_and_statuses_and_never_stops_anybody():
     configuration = named("ValidatingWebhookConfiguration", MANAGER, "webhook")
     for webhook in configuration["webhooks"]:
@@ -235,6 +239,7 @@ def test_the_default_install_declares_no_pool():
     assert not kinds & {"Group", "Node", "NodeClaim"}
 
 
+@pytest.mark.requirement("FAULT-124", "FIELD-7")
 def test_nobody_reaches_lifecycle_jobs_and_they_reach_no_credentials_of_the_place_they_run_in():
     policy = named("NetworkPolicy", "homelab-autoscaler-jobs", "pool")["spec"]
     assert policy["podSelector"] == {}
@@ -246,6 +251,7 @@ def test_nobody_reaches_lifecycle_jobs_and_they_reach_no_credentials_of_the_plac
     assert all(link_local[block["cidr"]] in block["except"] for block in blocks)
 
 
+@pytest.mark.requirement("FAULT-125")
 def test_the_provider_is_reached_by_the_autoscaler_alone():
     policy = named("NetworkPolicy", MANAGER, "network-policy")["spec"]
     chosen = deployment()["spec"]["selector"]["matchLabels"]
@@ -270,6 +276,7 @@ def test_everybody_with_a_role_of_ours_sees_every_kind_of_ours(role):
     assert seen == OUR_KINDS
 
 
+@pytest.mark.requirement("FAULT-128")
 def test_only_the_manager_and_admins_write_statuses_slots_and_their_locks():
     writing = {"create", "update", "patch", "delete"}
     slots = {"nodes", "nodes/status", "nodeclaims/status", "groups/status", "nodereclaims/status"}

@@ -10,6 +10,7 @@ LOCKS = sorted((ROOT / "requirements").glob("*.lock"))
 INSTALLS = re.findall(r"pip .*install ([^\n]*)", (ROOT / "Dockerfile").read_text(encoding="utf-8"))
 
 
+@pytest.mark.requirement("FAULT-132")
 @pytest.mark.parametrize("lock", LOCKS, ids=lambda lock: lock.stem)
 def test_every_requirement_is_one_version_with_hashes(lock):
     text = lock.read_text(encoding="utf-8").replace("\\\n", " ")
@@ -21,6 +22,7 @@ def test_every_requirement_is_one_version_with_hashes(lock):
         assert "://" not in line, f"{line}: it would come from elsewhere than the index"
 
 
+@pytest.mark.requirement("FAULT-132")
 def test_the_image_installs_locked_wheels_and_what_was_built_from_this_tree():
     assert len(INSTALLS) == 3
     for arguments in INSTALLS:

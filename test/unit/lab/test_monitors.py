@@ -469,6 +469,7 @@ def test_a_write_after_everything_was_over_is_a_restless_manager():
     assert story.judged_by(ComesToRest, after_end=1) == ["L1: slot m was written after everything was over"]
 
 
+@pytest.mark.requirement("FAULT-129")
 @pytest.mark.parametrize(
     "leak",
     [

@@ -250,6 +250,7 @@ def modules_of(scan):
     return found
 
 
+@pytest.mark.requirement("CLAIM-19", "CLAIM-207", "STATE-8")
 @pytest.mark.parametrize(
     ("scan", "table"),
     [(keys, FIELDS), (marks, MARKS), (writes, KINDS), (moves, MOVES)],

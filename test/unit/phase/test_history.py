@@ -49,6 +49,7 @@ def test_a_change_of_phase_is_recorded_with_where_it_came_from():
     }
 
 
+@pytest.mark.requirement("CLAIM-190")
 def test_nothing_is_written_when_nothing_changes():
     status = after(SlotStatus(), P.OFF, P.PENDING, claim=CLAIM)
     assert record(status, P.PENDING, NOON + timedelta(hours=1), CLAIM, "", LIMITS) == {}
@@ -64,6 +65,7 @@ def test_the_claim_beside_the_phase_is_the_live_one_and_leaves_with_it():
     assert fields["recentTransitions"][-1]["claim"] == CLAIM.name
 
 
+@pytest.mark.requirement("STATE-21")
 @pytest.mark.parametrize(
     ("before", "boots"),
     [(P.OFF, 1), (P.PENDING, 1), (P.READY, 0), (P.DRAINING, 0), (P.RECLAIMED, 0)],
@@ -75,6 +77,7 @@ def test_only_a_machine_that_was_off_is_counted_as_booted(before, boots):
     assert len(status.recent_activations) == boots
 
 
+@pytest.mark.requirement("STATE-21")
 def test_a_cordon_on_a_ready_machine_is_not_a_boot():
     status = after(SlotStatus(), P.OFF, P.BOOTING, P.READY, P.BOOTING, P.READY)
     assert status.activations_total == 1
@@ -89,6 +92,7 @@ def test_a_first_record_counts_nothing():
     assert after(SlotStatus(), P.BOOTING).activations_total == 0
 
 
+@pytest.mark.requirement("STATE-20")
 def test_forty_boots_a_day_are_counted_as_forty_though_the_ring_shows_fewer():
     status = SlotStatus()
     for hour in range(40):
@@ -109,6 +113,7 @@ def test_the_ledger_keeps_its_newest_rows_and_the_count_is_its_length():
     assert status.activations_total == 9
 
 
+@pytest.mark.requirement("STATE-18")
 def test_a_slot_that_boots_every_two_minutes_keeps_512_boots_and_32_rows_of_the_last_24_hours():
     boots = [NOON + timedelta(minutes=2 * number) for number in range(530)]
     status = SlotStatus(phase=P.OFF, recent_activations=boots[:500], activations_last24_h=500, activations_total=500)
@@ -121,12 +126,14 @@ def test_a_slot_that_boots_every_two_minutes_keeps_512_boots_and_32_rows_of_the_
     assert expire(status, day_after, LIMITS)["activationsLast24H"] == 511
 
 
+@pytest.mark.requirement("STATE-19")
 def test_the_ring_keeps_the_order_of_the_writes_when_the_clock_steps_back():
     status = after(SlotStatus(), P.OFF, at=NOON)
     status = after(status, P.PENDING, at=NOON - timedelta(minutes=5))
     assert [entry.to for entry in status.recent_transitions] == [P.OFF, P.PENDING]
 
 
+@pytest.mark.requirement("STATE-18")
 def test_what_left_the_window_is_dropped_with_its_count():
     status = after(SlotStatus(), P.OFF, P.BOOTING, P.READY)
     day = timedelta(seconds=LIMITS.history_window)
@@ -160,6 +167,7 @@ def test_a_slot_without_history_has_nothing_to_expire():
 steps = st.lists(st.tuples(st.sampled_from(SlotPhase), st.integers(-600, 40_000)), max_size=60)
 
 
+@pytest.mark.requirement("STATE-20")
 @given(steps)
 def test_bounds_and_counts_hold_after_any_series_of_writes(series):
     status, at, boots = SlotStatus(), NOON, 0

@@ -242,23 +242,27 @@ def constants(sought):
             yield name
 
 
+@pytest.mark.requirement("CLAIM-190", "STATE-24")
 def test_the_history_is_touched_by_its_writer_alone():
     found = {(module, field) for module, tree in sources() for field in history_touches(tree) if module != WRITER}
     allowed = {(module, field) for module, fields in PERMITTED_REPORTS.items() for field in fields}
     assert found <= allowed, "history is written by phase.history and read by nobody who decides"
 
 
+@pytest.mark.requirement("CLAIM-208", "STATE-12")
 def test_no_code_reads_a_report_to_decide():
     found = {(module, field) for module, tree in sources() for field in report_touches(tree)}
     allowed = {(module, field) for module, fields in PERMITTED_REPORTS.items() for field in fields}
     assert found <= allowed, "a report is never an input: give the reason in PERMITTED_REPORTS if this is none"
 
 
+@pytest.mark.requirement("CLAIM-208", "STATE-12")
 def test_no_code_reads_a_condition_to_decide():
     found = {(module, name) for module, tree in sources() for name in condition_reads(tree)}
     assert found <= PERMITTED_CONDITIONS.keys(), "conditions are outputs: give the reason in PERMITTED_CONDITIONS"
 
 
+@pytest.mark.requirement("CLAIM-208")
 def test_no_permission_outlives_its_use():
     touched = {(module, field) for module, tree in sources() for field in report_touches(tree)}
     touched |= {(module, field) for module, tree in sources() for field in history_touches(tree)}
@@ -268,6 +272,7 @@ def test_no_permission_outlives_its_use():
     }
 
 
+@pytest.mark.requirement("CLAIM-55", "STATE-3")
 def test_the_law_depends_on_nothing_but_the_types():
     for path in sorted((ROOT / "phase").glob("*.py")):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
@@ -289,6 +294,7 @@ def test_the_law_depends_on_nothing_but_the_types():
                 } or (name.startswith("homelab_autoscaler.phase")), f"{path.name} imports {name}"
 
 
+@pytest.mark.requirement("CLAIM-55", "STATE-3")
 def test_the_law_reads_no_clock():
     for path in sorted((ROOT / "phase").glob("*.py")):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
@@ -306,6 +312,7 @@ def test_what_decides_about_schedules_reads_no_clock_and_asks_nobody():
                 assert not (node.module or "").startswith("homelab_autoscaler.runtime"), f"{name}.py:{node.lineno}"
 
 
+@pytest.mark.requirement("STATE-24")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [
@@ -320,6 +327,7 @@ def test_a_touch_of_the_history_is_seen(code, seen):
     assert list(history_touches(ast.parse(code))) == seen
 
 
+@pytest.mark.requirement("STATE-13")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [
@@ -337,6 +345,7 @@ def test_a_read_of_a_report_is_seen(code, seen):
     assert list(report_touches(ast.parse(code))) == seen
 
 
+@pytest.mark.requirement("STATE-13")
 @pytest.mark.parametrize(
     ("code", "seen"),
     [

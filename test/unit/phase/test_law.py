@@ -52,6 +52,21 @@ SPECIFIED = [
 ]
 
 
+@pytest.mark.requirement(
+    "CLAIM-40",
+    "CLAIM-41",
+    "CLAIM-42",
+    "CLAIM-43",
+    "CLAIM-45",
+    "CLAIM-46",
+    "CLAIM-47",
+    "CLAIM-48",
+    "CLAIM-49",
+    "CLAIM-50",
+    "CLAIM-51",
+    "CLAIM-52",
+    "STATE-29",
+)
 @pytest.mark.parametrize(("number", "claim", "power", "usable", "report", "machine", "operation"), SPECIFIED)
 def test_each_row_of_the_specification(number, claim, power, usable, report, machine, operation):
     value = Input(claim=claim, power=power, usable=usable)
@@ -61,6 +76,7 @@ def test_each_row_of_the_specification(number, claim, power, usable, report, mac
     assert fires(value) is operation
 
 
+@pytest.mark.requirement("CLAIM-39", "STATE-4")
 @pytest.mark.parametrize("claim", [None, PENDING, BOOTING, READY, *MARKED, *ENDED])
 @pytest.mark.parametrize(("power", "machine"), [(ON, S.READY), (OFF, S.SHUTDOWN)])
 def test_row_0_a_held_machine_is_left_alone_whatever_claims_say(claim, power, machine):
@@ -72,6 +88,7 @@ def test_row_0_a_held_machine_is_left_alone_whatever_claims_say(claim, power, ma
     assert not free(value)
 
 
+@pytest.mark.requirement("CLAIM-56", "STATE-58")
 @pytest.mark.parametrize("claim", [None, *MARKED, *ENDED])
 def test_footnote_1_a_shutdown_in_flight_is_shuttingdown_and_is_not_fired_again(claim):
     value = Input(claim=claim, power=ON, shutdown_in_flight=True)
@@ -91,6 +108,7 @@ def test_a_request_waits_for_the_shutdown_job_before_it_boots_the_machine_again(
     assert fires(Input(claim=PENDING, power=OFF)) is START
 
 
+@pytest.mark.requirement("CLAIM-57", "STATE-42")
 @pytest.mark.parametrize("claim", [*MARKED, *ENDED])
 def test_footnote_3_debt_makes_an_off_machine_count_as_on(claim):
     value = Input(claim=claim, power=OFF, debt=True)
@@ -109,6 +127,7 @@ def test_footnote_3_a_debt_that_the_slot_alone_remembers_counts_without_a_claim(
     assert not free(value)
 
 
+@pytest.mark.requirement("CLAIM-60")
 @pytest.mark.parametrize("claim", [None, *MARKED, *ENDED])
 def test_footnote_3_a_kubelet_that_renews_makes_an_off_machine_count_as_on(claim):
     value = Input(claim=claim, power=OFF, kubelet_alive=True)
@@ -125,6 +144,7 @@ def test_footnote_3_does_not_touch_rows_of_a_wanted_machine(claim):
     assert row(owing) is row(plain)
 
 
+@pytest.mark.requirement("CLAIM-179", "STATE-41")
 @pytest.mark.parametrize("claim", [*MARKED, *ENDED])
 def test_a_claim_is_released_only_when_off_is_confirmed(claim):
     assert not may_release(Input(claim=claim, power=OFF))
@@ -133,12 +153,14 @@ def test_a_claim_is_released_only_when_off_is_confirmed(claim):
     assert not may_release(Input(claim=claim, power=OFF, off_confirmed=True, debt=True))
 
 
+@pytest.mark.requirement("STATE-30")
 @pytest.mark.parametrize("claim", [None, *ENDED])
 def test_a_free_slot_has_no_live_claim_and_a_machine_that_is_off(claim):
     assert free(Input(claim=claim, power=OFF))
     assert not free(Input(claim=claim, power=ON))
 
 
+@pytest.mark.requirement("STATE-59")
 @pytest.mark.parametrize("claim", [PENDING, BOOTING, READY, *MARKED])
 def test_a_slot_with_a_live_claim_is_not_free(claim):
     assert not free(Input(claim=claim, power=OFF, off_confirmed=True))
@@ -166,28 +188,33 @@ STATES_OF_A_REPORT = {
 }
 
 
+@pytest.mark.requirement("CLAIM-53", "STATE-29")
 def test_every_input_has_exactly_one_row():
     for value in EVERY_INPUT:
         assert [entry.number for entry in LAW if entry.matches(value)] == [row(value).number]
 
 
+@pytest.mark.requirement("CLAIM-54", "STATE-43")
 def test_state_and_report_never_disagree():
     for value in EVERY_INPUT:
         assert state(value) in STATES_OF_A_REPORT[derive(value)]
 
 
+@pytest.mark.requirement("CLAIM-54", "STATE-43")
 def test_what_fires_can_be_triggered_from_the_state():
     for value in EVERY_INPUT:
         needed = {None: set(S), START: {S.SHUTDOWN}, STOP: {S.READY}}
         assert state(value) in needed[fires(value)]
 
 
+@pytest.mark.requirement("STATE-4")
 def test_a_held_machine_is_never_powered():
     for value in EVERY_INPUT:
         if value.held:
             assert fires(value) is None
 
 
+@pytest.mark.requirement("CLAIM-1", "STATE-1")
 def test_a_machine_is_started_only_for_an_unmarked_pending_claim_and_only_when_it_is_off():
     for value in EVERY_INPUT:
         if fires(value) is START:
@@ -197,6 +224,7 @@ def test_a_machine_is_started_only_for_an_unmarked_pending_claim_and_only_when_i
             assert value.power is OFF
 
 
+@pytest.mark.requirement("CLAIM-2", "STATE-1")
 def test_a_wanted_machine_is_never_switched_off():
     for value in EVERY_INPUT:
         if fires(value) is STOP:
@@ -204,12 +232,14 @@ def test_a_wanted_machine_is_never_switched_off():
             assert value.power is ON or value.debt or value.kubelet_alive
 
 
+@pytest.mark.requirement("CLAIM-27", "CLAIM-62", "STATE-159")
 def test_nothing_fires_beside_another_operation_or_between_rival_claims():
     for value in EVERY_INPUT:
         if value.shutdown_in_flight or value.contested or value.other_job_unfinished:
             assert fires(value) is None
 
 
+@pytest.mark.requirement("CLAIM-3", "STATE-2")
 def test_an_unwanted_machine_that_may_be_on_is_always_somebodys_work():
     for value in EVERY_INPUT:
         quiet = not (value.held or value.contested or value.shutdown_in_flight or value.other_job_unfinished)
@@ -218,6 +248,7 @@ def test_an_unwanted_machine_that_may_be_on_is_always_somebodys_work():
             assert fires(value) is STOP
 
 
+@pytest.mark.requirement("STATE-3")
 def test_the_names_of_claims_change_nothing():
     for value in EVERY_INPUT:
         if value.claim:

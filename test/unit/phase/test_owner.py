@@ -30,6 +30,7 @@ def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
     )
 
 
+@pytest.mark.requirement("CLAIM-25", "STATE-145")
 @pytest.mark.parametrize(
     ("claims", "owner"),
     [
@@ -83,6 +84,7 @@ some_claims = st.lists(
 )
 
 
+@pytest.mark.requirement("CLAIM-25")
 @given(some_claims, st.randoms())
 def test_every_observer_finds_the_same_owner_in_whatever_order_it_reads(claims, random):
     shuffled = random.sample(claims, len(claims))

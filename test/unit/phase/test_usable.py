@@ -29,6 +29,7 @@ def node(ready="True", *, taints=(), cordoned=False, ours=False, reason="Kubelet
     )
 
 
+@pytest.mark.requirement("CLAIM-66")
 @pytest.mark.parametrize(
     ("value", "expected"),
     [
@@ -44,11 +45,13 @@ def test_a_machine_is_on_iff_its_nodes_ready_condition_is_true(value, expected):
     assert power(value) is expected
 
 
+@pytest.mark.requirement("STATE-50")
 def test_a_ready_node_without_marks_is_usable():
     assert unusable(node(), [CILIUM]) is None
     assert usable(node(), [CILIUM])
 
 
+@pytest.mark.requirement("CLAIM-18", "STATE-50")
 @pytest.mark.parametrize(
     ("value", "says"),
     [
@@ -70,6 +73,7 @@ def test_what_makes_a_node_unusable_is_said_in_words(value, says):
     assert not usable(value, [CILIUM])
 
 
+@pytest.mark.requirement("STATE-47")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute", "PreferNoSchedule"])
 @pytest.mark.parametrize(
     "key",
@@ -98,12 +102,14 @@ def test_the_gate_disregards_a_taint_of_kubernetes_that_it_takes_away_itself_and
     assert unusable(node(taints=[CILIUM.to_json()]), [CILIUM], lifted=[CILIUM]) is not None
 
 
+@pytest.mark.requirement("STATE-50")
 def test_only_the_pools_readiness_taints_count():
     other = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
     assert usable(node(taints=[other, {"key": "gpu", "effect": "NoSchedule"}]), [CILIUM])
     assert usable(node(taints=[CILIUM.to_json()]), [])
 
 
+@pytest.mark.requirement("CLAIM-67")
 def test_the_gate_disregards_our_own_cordon_and_never_a_foreign_one():
     assert unusable(node(cordoned=True, ours=True), [], ignore_own_cordon=True) is None
     assert "someone else" in unusable(node(cordoned=True), [], ignore_own_cordon=True)

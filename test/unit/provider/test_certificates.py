@@ -74,6 +74,7 @@ def test_a_further_host_makes_a_new_server_certificate(source, store, clock):
     assert other.load().server != first.server
 
 
+@pytest.mark.requirement("OPS-4")
 def test_deleting_the_authority_makes_everything_new(source, store):
     first = source.load()
     store.erase(secret(store, "ca"))
@@ -125,6 +126,7 @@ def test_an_authority_whose_key_is_anothers_is_named(source, store, clock):
         source.load()
 
 
+@pytest.mark.requirement("OPS-4")
 def test_an_authority_that_has_ended_is_named_with_what_to_do(source, clock):
     source.load()
     clock.step(timedelta(days=3651).total_seconds())
@@ -166,6 +168,7 @@ def test_a_secret_entry_that_is_not_base64_is_named():
         broken.entry("tls.crt")
 
 
+@pytest.mark.requirement("OPS-4")
 def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler_keeps_its_own(source, store, clock):
     first, client = source.load(), secret(store, "client").data
     clock.step(timedelta(days=730).total_seconds())
@@ -174,6 +177,7 @@ def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler
     assert (second.client_authority, secret(store, "client").data) == (first.client_authority, client)
 
 
+@pytest.mark.requirement("OPS-4")
 def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(source, clock):
     source.load()
     clock.step(timedelta(days=300).total_seconds())

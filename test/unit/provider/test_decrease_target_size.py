@@ -31,6 +31,7 @@ def test_a_delta_that_is_not_negative_is_refused(world, delta):
     assert refusal(world, delta).cause is Cause.INVALID_ARGUMENT
 
 
+@pytest.mark.requirement("CLAIM-202", "STATE-69")
 def test_pending_claims_go_first_and_the_youngest_of_them(world):
     populate(world, "pending", "pending", "booting")
     world.scaler.decrease("lab", -1)
@@ -38,6 +39,7 @@ def test_pending_claims_go_first_and_the_youngest_of_them(world):
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-202", "STATE-69")
 def test_boots_without_a_node_are_reversed_when_no_pending_claim_is_left(world):
     populate(world, "ready", "pending", "booting")
     world.scaler.decrease("lab", -2)
@@ -47,6 +49,7 @@ def test_boots_without_a_node_are_reversed_when_no_pending_claim_is_left(world):
     assert reversed_boot.metadata.annotations[names.ANNOTATION_END_REASON] == "CancelledByDecreaseTargetSize"
 
 
+@pytest.mark.requirement("FAULT-88")
 def test_the_negated_sum_of_a_timed_out_scale_up_releases_only_what_is_missing(world):
     # Three were asked for, two are up: the autoscaler (1.36 and later) sends -3.
     populate(world, "ready", "ready", "booting")
@@ -55,6 +58,7 @@ def test_the_negated_sum_of_a_timed_out_scale_up_releases_only_what_is_missing(w
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-202")
 def test_with_nothing_to_release_the_call_is_refused_and_nothing_changes(world):
     populate(world, "ready", "ready")
     error = refusal(world, -1)
@@ -63,6 +67,7 @@ def test_with_nothing_to_release_the_call_is_refused_and_nothing_changes(world):
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-202", "STATE-69", "FAULT-88")
 def test_a_booting_claim_whose_node_has_registered_is_never_touched(world):
     populate(world, "booting")
     world.node("lab-0", ready="False", created=world.later(60))
@@ -70,6 +75,7 @@ def test_a_booting_claim_whose_node_has_registered_is_never_touched(world):
     assert world.target() == 1
 
 
+@pytest.mark.requirement("CLAIM-202")
 def test_a_node_that_registers_just_now_saves_its_claim_though_no_watch_has_shown_it(world):
     populate(world, "booting")
     world.deaf = True
@@ -91,6 +97,7 @@ def test_a_pending_claim_on_a_machine_that_is_on_is_kept(world):
     assert refusal(world, -1).cause is Cause.FAILED_PRECONDITION
 
 
+@pytest.mark.requirement("FAULT-88")
 def test_a_pending_claim_whose_boot_begins_meanwhile_is_reversed_instead(world):
     claims = populate(world, "pending")
     boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}

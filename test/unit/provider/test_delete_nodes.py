@@ -33,6 +33,7 @@ def node_of(claim):
     return NodeRef(claim.slot_name, placeholder_id(claim))
 
 
+@pytest.mark.requirement("CLAIM-200", "STATE-70")
 def test_the_claim_of_a_node_is_marked_with_the_reason_and_the_target_drops_before_the_answer(world, three_ready):
     world.scaler.delete("lab", [node_of(three_ready[1])])
     marked = world.claims()["lab-1"]
@@ -49,6 +50,7 @@ def test_the_target_drops_before_any_watch_event_arrives(world, three_ready):
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-192")
 def test_a_marked_claim_stays_listed_as_deleting(world, three_ready):
     world.scaler.delete("lab", [node_of(three_ready[0])])
     assert {i.slot.name: i.state.name for i in world.instances().values()} == {
@@ -58,6 +60,7 @@ def test_a_marked_claim_stays_listed_as_deleting(world, three_ready):
     }
 
 
+@pytest.mark.requirement("CLAIM-200", "FAULT-86")
 def test_repeating_the_call_is_success_and_lowers_the_target_once(world, three_ready):
     for _ in range(3):
         world.scaler.delete("lab", [node_of(three_ready[0])])
@@ -91,6 +94,7 @@ def test_parallel_calls_for_one_group_each_lower_the_target_by_their_own_node(wo
     assert all(claim.marked for claim in world.store.all(NodeClaim))
 
 
+@pytest.mark.requirement("CLAIM-200", "FAULT-87")
 def test_a_list_with_one_node_of_another_group_changes_nothing(world, three_ready):
     world.group("other")
     foreign = world.slot("elsewhere", "other")
@@ -102,6 +106,7 @@ def test_a_list_with_one_node_of_another_group_changes_nothing(world, three_read
     assert world.target() == 3
 
 
+@pytest.mark.requirement("FAULT-87")
 def test_a_node_that_was_never_ours_is_an_error_and_changes_nothing(world, three_ready):
     error = refusal(world, [node_of(three_ready[0]), NodeRef("laptop", "k3s://laptop")])
     assert error.cause is Cause.NOT_FOUND
@@ -167,6 +172,7 @@ def test_the_node_name_recorded_by_the_claim_goes_before_the_slots_configured_on
     assert world.target() == 0
 
 
+@pytest.mark.requirement("CLAIM-193")
 def test_a_failed_boot_is_acknowledged_and_not_listed_again(world):
     world.group()
     (slot,) = world.slots(1)
@@ -220,12 +226,14 @@ def test_a_late_request_for_an_id_that_was_listed_before_is_success(world):
     assert world.target() == 1
 
 
+@pytest.mark.requirement("CLAIM-201")
 def test_a_held_machine_is_left_to_its_owner(world, three_ready):
     world.hold(world.store.all(type(world.slot_of("x")))[0])
     world.scaler.delete("lab", [node_of(three_ready[0])])
     assert not world.claims()["lab-0"].marked
 
 
+@pytest.mark.requirement("CLAIM-201")
 @pytest.mark.parametrize("ended", [None, "failed", "completed"])
 def test_a_machine_without_a_claim_is_success_with_nothing_done(world, ended):
     world.group()

@@ -25,6 +25,7 @@ def refusal(world, delta, group="lab"):
     return caught.value
 
 
+@pytest.mark.requirement("CLAIM-198")
 def test_every_claim_is_created_before_the_call_is_answered_and_the_target_follows(world):
     world.group()
     world.slots(3)
@@ -44,6 +45,7 @@ def test_the_target_includes_own_claims_before_any_watch_event_arrives(world):
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-112")
 def test_claims_carry_the_call_the_group_and_the_autoscalers_own_provision_time(world, clock):
     world.group()
     world.slots(1)
@@ -53,6 +55,7 @@ def test_claims_carry_the_call_the_group_and_the_autoscalers_own_provision_time(
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=15)
 
 
+@pytest.mark.requirement("CLAIM-112")
 def test_the_groups_own_provision_time_goes_before(world, clock):
     world.group(maxNodeProvisionTime="30m")
     world.slots(1)
@@ -60,6 +63,7 @@ def test_the_groups_own_provision_time_goes_before(world, clock):
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=30)
 
 
+@pytest.mark.requirement("FAULT-89")
 @pytest.mark.parametrize("delta", [0, -1])
 def test_a_delta_that_is_not_positive_is_refused(world, delta):
     world.group()
@@ -74,6 +78,7 @@ def test_an_unknown_group_is_named_in_the_refusal(world):
     assert '"nowhere"' in error.text
 
 
+@pytest.mark.requirement("CLAIM-196", "FAULT-89")
 def test_with_too_few_free_slots_nothing_is_done_and_the_text_says_why_each_is_not_free(world):
     world.group()
     paused, _ = world.slot("a", paused=True), world.slot("b")
@@ -84,6 +89,7 @@ def test_with_too_few_free_slots_nothing_is_done_and_the_text_says_why_each_is_n
     assert world.wanted() == []
 
 
+@pytest.mark.requirement("FAULT-89")
 def test_max_size_is_never_exceeded(world):
     world.group(maxSize=2)
     world.slots(4)
@@ -101,6 +107,7 @@ def test_a_group_that_is_being_deleted_does_not_grow(world):
     assert "being deleted" in refusal(world, 1).text
 
 
+@pytest.mark.requirement("CLAIM-197")
 def test_the_cheapest_slot_goes_first_and_among_equals_the_one_that_rested_longest(world):
     world.group()
     used = {"lastClaim": {"name": "x", "uid": "x", "phase": "completed", "finishedAt": "2026-03-04T11:00:00Z"}}
@@ -159,6 +166,7 @@ def make_rivalled(world, slot):
     world.slot("twin", "other", kubernetesNodeName=slot.name)
 
 
+@pytest.mark.requirement("CLAIM-196")
 @pytest.mark.parametrize(
     ("occupy", "why"),
     [
@@ -194,6 +202,7 @@ def test_a_machine_whose_kubelet_has_gone_silent_is_free_though_its_node_is_stil
     assert [claim.slot_name for claim in world.scaler.increase("lab", 1)] == [slot.name]
 
 
+@pytest.mark.requirement("CLAIM-134")
 def test_a_spent_streak_is_offered_again_when_its_rest_is_over(world, clock, settings):
     world.group()
     (slot,) = world.slots(1)
@@ -213,6 +222,7 @@ def test_a_debt_is_paid_by_a_shutdown_job_that_succeeded(world):
     assert [claim.slot_name for claim in world.scaler.increase("lab", 1)] == [slot.name]
 
 
+@pytest.mark.requirement("CLAIM-198")
 def test_claims_are_read_from_the_server_so_a_late_watch_cannot_double_a_slot(world):
     world.group()
     (slot, _other) = world.slots(2)
@@ -222,6 +232,7 @@ def test_claims_are_read_from_the_server_so_a_late_watch_cannot_double_a_slot(wo
     assert world.target() == 2
 
 
+@pytest.mark.requirement("CLAIM-199")
 def test_reclaims_are_read_from_the_server_so_a_held_machine_is_never_claimed(world):
     world.group()
     (slot,) = world.slots(1)
@@ -243,6 +254,7 @@ def test_a_slot_that_is_taken_in_the_middle_is_replaced_by_the_next_free_one(wor
     assert world.target() == 3
 
 
+@pytest.mark.requirement("CLAIM-198")
 def test_if_no_other_slot_is_free_what_was_created_is_taken_back(world):
     world.group()
     first, _ = world.slots(2)
@@ -319,6 +331,7 @@ def test_a_caller_that_has_given_up_gets_nothing_so_that_its_next_call_is_not_do
     assert world.target() == 0
 
 
+@pytest.mark.requirement("CLAIM-37")
 def test_parallel_increases_never_exceed_the_free_slots(world):
     world.group()
     world.slots(5)
@@ -339,6 +352,7 @@ def test_parallel_increases_never_exceed_the_free_slots(world):
     assert world.target() == 4
 
 
+@pytest.mark.requirement("SCHEDULE-20")
 def test_a_slot_is_offered_only_while_its_window_is_open_though_no_event_says_so(world, clock):
     world.group()
     (slot,) = world.slots(1)
@@ -381,6 +395,7 @@ def test_a_failed_boot_does_not_take_the_slot_from_the_next_claim_once_it_is_off
     assert [claim.slot_name for claim in world.scaler.increase("lab", 1)] == [slot.name]
 
 
+@pytest.mark.requirement("FAULT-40")
 @pytest.mark.parametrize("timeout", ["600", "5m", None], ids=["readable", "unreadable", "missing"])
 def test_a_locked_slot_goes_last_however_cheap_it_is_and_goes_if_it_is_the_last(world, clock, timeout):
     marks = {names.ANNOTATION_LOCK: "firmware", names.ANNOTATION_LOCK_OWNER: "firmware-flow/0"}

@@ -1,3 +1,5 @@
+import pytest
+
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.provider.index import PoolIndex
 from homelab_autoscaler.provider.known import Key, Progress
@@ -116,6 +118,7 @@ def test_a_job_is_related_to_its_slot_by_what_it_says_itself_and_not_by_label_or
     assert [found.name for found in index.jobs_of(SLOT)] == ["job"]
 
 
+@pytest.mark.requirement("FIELD-77")
 def test_a_claim_whose_end_was_heard_does_not_come_back_by_a_late_answer(claim_of, slot_of):
     index = PoolIndex()
     claim = claim_of(slot_of("w1"), uid="u", version="10")

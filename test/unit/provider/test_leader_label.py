@@ -21,6 +21,7 @@ def leaders(store):
     return [pod.name for pod in store.all(Pod) if pod.metadata.labels.get(LABEL_LEADER) == "true"]
 
 
+@pytest.mark.requirement("CLAIM-206")
 def test_the_leaders_pod_is_the_only_one_with_the_label(pods):
     LeaderLabel(pods, "a", SYSTEM).claim()
     assert leaders(pods) == ["a"]

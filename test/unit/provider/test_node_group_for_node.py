@@ -40,6 +40,7 @@ def test_a_node_that_is_being_deleted_keeps_its_group_until_it_is_gone(world, sl
     assert group_of(world, "lab-0") == "lab"
 
 
+@pytest.mark.requirement("CLAIM-203")
 def test_a_machine_that_is_on_without_a_claim_is_none_of_the_autoscalers_business(world, slot):
     world.node("lab-0")
     assert group_of(world, "lab-0") == ""
@@ -51,6 +52,7 @@ def test_a_machine_whose_claim_has_ended_is_none_of_the_autoscalers_business(wor
     assert group_of(world, "lab-0") == ""
 
 
+@pytest.mark.requirement("CLAIM-203")
 def test_a_held_machine_is_its_owners(world, slot):
     world.claim(slot, phase="ready")
     world.node("lab-0")
@@ -70,6 +72,7 @@ def test_a_machine_is_its_owners_from_the_moment_they_ask(world):
     assert group_of(world, "w1") == ""
 
 
+@pytest.mark.requirement("CLAIM-203")
 def test_a_held_machine_that_the_autoscaler_is_deleting_keeps_its_group(world, slot):
     world.claim(slot, phase="ready")
     world.node("lab-0", taints=[names.TAINT_TO_BE_DELETED])
@@ -147,6 +150,7 @@ def test_a_name_that_merely_looks_like_a_slot_is_matched_by_node_name_only(world
     assert group_of(world, "slot-a") == ""
 
 
+@pytest.mark.requirement("FAULT-90")
 def test_an_empty_node_name_matches_nothing(world, slot):
     world.claim(slot, phase="ready")
     assert group_of(world, "", "") == ""

@@ -9,6 +9,7 @@ def only(world):
     return instance
 
 
+@pytest.mark.requirement("CLAIM-195")
 def test_a_claim_without_a_node_answers_under_its_own_placeholder(world):
     world.group()
     (slot,) = world.slots(1)
@@ -18,6 +19,7 @@ def test_a_claim_without_a_node_answers_under_its_own_placeholder(world):
     assert only(world).error is None
 
 
+@pytest.mark.requirement("CLAIM-195")
 def test_the_id_is_letter_by_letter_the_nodes_provider_id_once_it_has_one(world):
     world.group()
     (slot,) = world.slots(1)
@@ -52,6 +54,7 @@ def test_the_state_follows_the_claim(world, phase, marked, state):
     assert only(world).state is state
 
 
+@pytest.mark.requirement("CLAIM-193")
 @pytest.mark.parametrize(
     "reason",
     [
@@ -75,6 +78,7 @@ def test_a_failed_boot_is_listed_as_creating_with_its_error_and_not_counted(worl
     assert world.target() == 0
 
 
+@pytest.mark.requirement("CLAIM-194")
 @pytest.mark.parametrize("reason", ["Superseded", "SlotDeleted", "EmergencyReclaim", "MachineGone"])
 def test_an_end_that_is_no_failed_boot_is_not_listed(world, reason):
     world.group()
@@ -90,6 +94,7 @@ def test_a_completed_claim_is_not_listed(world):
     assert world.instances() == {}
 
 
+@pytest.mark.requirement("CLAIM-193")
 def test_a_failed_boot_gives_way_to_a_live_claim_that_answers_with_the_same_id(world):
     world.group(deleteNodeObjects=False)
     (slot,) = world.slots(1)
@@ -125,6 +130,7 @@ def test_machines_that_nobody_wants_are_not_listed(world):
     assert world.instances() == {}
 
 
+@pytest.mark.requirement("CLAIM-192")
 def test_every_claim_in_the_target_has_an_instance(world):
     world.group()
     for slot, phase in zip(world.slots(3), (None, "booting", "ready"), strict=True):
@@ -133,6 +139,7 @@ def test_every_claim_in_the_target_has_an_instance(world):
     assert len(counted) == world.target() == 3
 
 
+@pytest.mark.requirement("FIELD-20")
 @pytest.mark.parametrize("said", ["True", "False", "Unknown"])
 @pytest.mark.parametrize("provider_id", ["homelab://pool/lab-0/an-earlier-claim", "k3s://lab-0"])
 def test_a_claim_keeps_its_first_id_until_the_node_of_its_own_boot_registers(world, said, provider_id):

@@ -9,6 +9,7 @@ def sizes(world):
     return {view.id: (view.min_size, view.target, view.max_size) for view in world.pool.views()}
 
 
+@pytest.mark.requirement("CLAIM-233")
 def test_every_group_is_listed_with_what_it_can_really_reach(world):
     world.group("a", minSize=1, maxSize=5)
     world.group("b")
@@ -19,18 +20,21 @@ def test_every_group_is_listed_with_what_it_can_really_reach(world):
     assert sizes(world) == {"a": (1, 1, 3), "b": (0, 0, 1)}
 
 
+@pytest.mark.requirement("CLAIM-233")
 def test_max_size_of_the_group_is_a_ceiling(world):
     world.group("a", maxSize=2)
     world.slots(3, "a")
     assert sizes(world) == {"a": (0, 0, 2)}
 
 
+@pytest.mark.requirement("CLAIM-233")
 def test_min_size_never_contradicts_max_size(world):
     world.group("a", minSize=3)
     world.slots(1, "a")
     assert sizes(world) == {"a": (1, 0, 1)}
 
 
+@pytest.mark.requirement("CLAIM-9")
 def test_a_claim_counts_for_the_group_that_its_slot_names_now(world):
     world.group("a")
     world.group("b")
@@ -40,6 +44,7 @@ def test_a_claim_counts_for_the_group_that_its_slot_names_now(world):
     assert {name: target for name, (_, target, _) in sizes(world).items()} == {"a": 0, "b": 1}
 
 
+@pytest.mark.requirement("CLAIM-8")
 def test_labels_and_owners_of_claims_decide_nothing(world):
     world.group("a")
     world.group("b")
@@ -59,6 +64,7 @@ def test_a_deleted_group_stays_listed_while_it_has_instances_and_offers_nothing(
     assert sizes(world) == {}
 
 
+@pytest.mark.requirement("CLAIM-191")
 def test_observed_power_and_readiness_never_change_the_target(world):
     world.group()
     (slot,) = world.slots(1)
@@ -78,6 +84,7 @@ def test_the_reported_phase_of_a_slot_never_changes_an_answer(world):
         assert sizes(world) == before
 
 
+@pytest.mark.requirement("CLAIM-191")
 def test_ended_claims_are_not_in_the_target(world):
     world.group()
     first, second, third = world.slots(3)
@@ -87,6 +94,7 @@ def test_ended_claims_are_not_in_the_target(world):
     assert world.target() == 0
 
 
+@pytest.mark.requirement("CLAIM-10")
 def test_an_empty_phase_counts_from_the_moment_the_claim_exists(world):
     world.group()
     (slot,) = world.slots(1)
@@ -95,6 +103,7 @@ def test_an_empty_phase_counts_from_the_moment_the_claim_exists(world):
     assert len(world.instances()) == 1
 
 
+@pytest.mark.requirement("CLAIM-237")
 def test_over_all_namespaces_ids_carry_the_namespace_and_equal_names_stay_apart(world, clock, settings):
     world.group()
     world.slots(1)
@@ -149,6 +158,7 @@ def test_two_claims_of_one_slot_are_one_machine_until_one_of_them_is_superseded(
     assert sizes(world) == {"a": (0, 1, 1)}
 
 
+@pytest.mark.requirement("FAULT-93")
 def test_refresh_changes_nothing_but_what_time_ends_however_often_it_is_called(world):
     world.group("a")
     first, _ = world.slots(2, "a")

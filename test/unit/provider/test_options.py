@@ -38,6 +38,7 @@ def durations(answer):
     return [value.duration / MINUTE for value in old]
 
 
+@pytest.mark.requirement("CLAIM-204", "STATE-81")
 def test_a_group_without_options_leaves_them_to_the_autoscalers_flags():
     assert not overrides(group(minSize=1, maxSize=3, nodeLabels={"a": "b"}).spec)
 
@@ -72,6 +73,7 @@ def test_with_both_forms_the_new_one_counts():
     assert durations(options(group(scaleDownUnneededTime="1m"), both))[2] == 5
 
 
+@pytest.mark.requirement("STATE-81")
 def test_every_option_can_be_set():
     answer = options(
         group(

@@ -21,6 +21,7 @@ def test_a_template_costs_what_the_next_machine_costs_for_the_time(world):
     assert price(world, labels) == pytest.approx(0.40)
 
 
+@pytest.mark.requirement("CLAIM-204")
 def test_a_node_of_the_pool_costs_what_its_slot_costs(world):
     world.group()
     world.slot("cheap", pricing={"hourlyRate": "0.10"})

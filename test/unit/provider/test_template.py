@@ -47,6 +47,7 @@ def test_without_any_promise_the_smallest_registered_node_is_the_template(world)
     assert amounts(template.status.allocatable) == {"cpu": "3900m", "memory": "8Gi", "pods": "60"}
 
 
+@pytest.mark.requirement("CLAIM-204")
 def test_with_nothing_known_the_template_is_valid_and_offers_nothing():
     node = template_node(group(), [], [])
     assert amounts(node.status.allocatable) == {"cpu": "0", "memory": "0", "pods": "110"}

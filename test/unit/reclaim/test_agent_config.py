@@ -12,6 +12,7 @@ def config_map(text):
     return {"data": {CONFIG_KEY: text}}
 
 
+@pytest.mark.requirement("RECLAIM-2")
 @pytest.mark.parametrize(
     ("patterns", "comm", "line", "found"),
     [
@@ -47,6 +48,7 @@ def test_a_malformed_text_says_where_it_is(text, named):
         read_config(text)
 
 
+@pytest.mark.requirement("RECLAIM-4")
 def test_it_looks_four_times_a_second_unless_it_is_told_otherwise():
     assert read_config("").poll_interval == 0.25
 

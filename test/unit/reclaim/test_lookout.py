@@ -43,6 +43,7 @@ def program(tmp_path):
     return make
 
 
+@pytest.mark.requirement("FIELD-179")
 def test_a_program_that_starts_is_found_by_its_name(watching, started, program, eventually):
     with watching("hl-game") as seen:
         assert seen.lookout.source == watching.source
@@ -50,6 +51,7 @@ def test_a_program_that_starts_is_found_by_its_name(watching, started, program, 
         eventually(lambda: (game.pid, "hl-game") in seen.found)
 
 
+@pytest.mark.requirement("FIELD-179")
 def test_a_program_that_lives_at_a_look_is_seen_at_that_look(started, program, eventually):
     """So one that lives for two intervals is never missed, whenever it starts."""
     table = ProcessTable()
@@ -63,6 +65,7 @@ def test_a_program_that_lives_at_a_look_is_seen_at_that_look(started, program, e
     assert found[brief.pid] == b"hl-brief"
 
 
+@pytest.mark.requirement("RECLAIM-1")
 def test_one_that_runs_already_is_found_as_well(watching, started, program, eventually):
     game = started(program("hl-game"), "600")
     with watching("hl-game") as seen:
@@ -114,6 +117,7 @@ def test_a_zombie_is_over(watching, started, program, eventually):
         assert seen.found == []
 
 
+@pytest.mark.requirement("RECLAIM-5")
 def test_after_a_match_nothing_is_looked_at_until_it_is_resumed(watching, started, program, eventually):
     name = f"hl-{os.getpid()}"  # of its own: the program of a test beside this one would be the match
     with watching(name, rests=True) as seen:

@@ -103,6 +103,7 @@ def bench():
     return Bench()
 
 
+@pytest.mark.requirement("RECLAIM-6")
 def test_a_request_names_its_cause_and_its_instant(bench):
     bench.requester.ask(GAME)
     bench.requester.step()
@@ -115,6 +116,7 @@ def test_a_request_names_its_cause_and_its_instant(bench):
     ]
 
 
+@pytest.mark.requirement("RECLAIM-5")
 def test_its_log_says_which_process_asked_and_what_matched(bench, caplog):
     with caplog.at_level("INFO", "agent"):
         bench.requester.ask(GAME)
@@ -122,6 +124,7 @@ def test_its_log_says_which_process_asked_and_what_matched(bench, caplog):
     assert [line for line in caplog.messages if "asked for this machine back" in line and "hl-game" in line]
 
 
+@pytest.mark.requirement("RECLAIM-10")
 def test_a_request_outlives_an_api_server_that_is_away_for_an_hour(bench):
     bench.server.away = True
     bench.requester.ask(GAME)
@@ -134,6 +137,7 @@ def test_a_request_outlives_an_api_server_that_is_away_for_an_hour(bench):
     assert request[names.ANNOTATION_RECLAIM_REQUESTED_AT] == "2026-03-04T12:00:00.000000Z"
 
 
+@pytest.mark.requirement("RECLAIM-10")
 @pytest.mark.parametrize("years", [-1, 1])
 def test_a_date_that_is_a_year_off_is_written_down_and_changes_nothing(bench, years):
     bench.time.error = timedelta(days=365 * years)
@@ -196,6 +200,7 @@ def test_there_are_ten_seconds_between_requests(bench):
     assert len(bench.server.patches) == 2
 
 
+@pytest.mark.requirement("FIELD-180")
 def test_a_node_of_another_machine_is_not_touched_and_one_event_says_so(bench):
     bench.server.node["status"]["nodeInfo"]["machineID"] = "m2"
     bench.requester.ask(GAME)

@@ -20,6 +20,7 @@ def kubeconfig(tmp_path):
     return path
 
 
+@pytest.mark.requirement("FIELD-180")
 @pytest.mark.parametrize("text", ["", "\n"])
 def test_a_machine_that_does_not_say_which_it_is_has_no_agent(tmp_path, kubeconfig, capsys, text):
     (tmp_path / "machine-id").write_text(text)

@@ -68,6 +68,7 @@ def client(script, clock):
 NODE = {"kind": "Node", "metadata": {"name": "n1", "uid": "u1", "resourceVersion": "7"}}
 
 
+@pytest.mark.requirement("RUNTIME-36")
 def test_get_reads_one_object_from_its_path(script, client):
     script.reply(200, NODE)
     node = client.get(CoreNode, "n1")
@@ -87,6 +88,7 @@ def test_a_request_that_the_server_would_take_for_another_is_refused(client, kin
         client.get(kind, name, namespace)
 
 
+@pytest.mark.requirement("RUNTIME-36")
 def test_a_list_is_read_in_pages_of_one_moment(script, client):
     script.reply(200, {"metadata": {"resourceVersion": "9", "continue": "c1"}, "items": [NODE]})
     script.reply(200, {"metadata": {"resourceVersion": "9"}, "items": [NODE, NODE]})
@@ -98,6 +100,7 @@ def test_a_list_is_read_in_pages_of_one_moment(script, client):
     assert "continue=c1" in script.seen[1].target
 
 
+@pytest.mark.requirement("RUNTIME-36")
 def test_a_list_whose_moment_is_forgotten_starts_over_unpaged(script, client):
     script.reply(200, {"metadata": {"resourceVersion": "9", "continue": "c1"}, "items": [NODE]})
     script.status(410, "Expired")
@@ -145,6 +148,7 @@ def test_create_posts_the_object_with_the_field_manager(script, client):
     assert script.seen[0].json["apiVersion"] == "batch/v1"
 
 
+@pytest.mark.requirement("RUNTIME-37")
 @pytest.mark.parametrize(
     ("patch", "content_type"),
     [
@@ -161,6 +165,7 @@ def test_each_sort_of_patch_travels_under_its_type(script, client, patch, conten
     assert script.seen[0].json == patch.body
 
 
+@pytest.mark.requirement("RUNTIME-37")
 def test_server_side_apply_names_its_manager_and_may_force(script, client):
     script.reply(200, NODE)
     client.patch(CoreNode, "n1", None, ApplyPatch({}, field_manager="me", force=True), subresource="status")
@@ -174,6 +179,7 @@ def test_server_side_apply_without_a_manager_is_refused(script, clock):
     client.close()
 
 
+@pytest.mark.requirement("RUNTIME-38")
 def test_a_status_patch_that_changes_nothing_is_not_sent(script, client):
     script.reply(200, NODE)
     node = CoreNode.from_json({**NODE, "status": {"capacity": {"cpu": "1"}, "conditions": []}})
@@ -279,6 +285,7 @@ def test_server_failures_are_repeated_for_what_may_be_repeated(script, client, c
     assert 0.4 <= clock.slept[1] <= 0.6
 
 
+@pytest.mark.requirement("FAULT-6")
 @pytest.mark.parametrize("code", [500, 503, 504])
 def test_a_create_or_json_patch_that_may_have_happened_is_not_repeated(script, client, code):
     script.status(code, "")
@@ -289,6 +296,7 @@ def test_a_create_or_json_patch_that_may_have_happened_is_not_repeated(script, c
     assert len(script.seen) == 2
 
 
+@pytest.mark.requirement("RUNTIME-39")
 def test_a_lost_answer_to_a_create_is_told_as_unknown_and_not_repeated(script, client):
     script.answers.append(lambda handler: handler.connection.shutdown(2))
     with pytest.raises(TransportError) as caught:
@@ -297,12 +305,14 @@ def test_a_lost_answer_to_a_create_is_told_as_unknown_and_not_repeated(script, c
     assert len(script.seen) == 1
 
 
+@pytest.mark.requirement("RUNTIME-39")
 def test_a_lost_answer_to_a_read_is_repeated(script, client):
     script.answers.append(lambda handler: handler.connection.shutdown(2))
     script.reply(200, NODE)
     assert client.get(CoreNode, "n1").name == "n1"
 
 
+@pytest.mark.requirement("RUNTIME-39")
 def test_a_server_that_is_not_there_cannot_have_seen_the_request(clock):
     client = Client(ClientConfig.for_url("http://127.0.0.1:9"), clock)
     with pytest.raises(TransportError) as caught:
@@ -311,6 +321,7 @@ def test_a_server_that_is_not_there_cannot_have_seen_the_request(clock):
     assert len(clock.slept) == RetryPolicy().attempts - 1
 
 
+@pytest.mark.requirement("RUNTIME-39")
 def test_attempts_and_total_time_are_bounded(script, client, clock):
     script.status(503, "", Retry_After="12")
     with pytest.raises(UnavailableError):
@@ -357,6 +368,7 @@ def test_a_guard_refuses_writes_and_lets_reads_pass(script, clock):
     client.close()
 
 
+@pytest.mark.requirement("RUNTIME-40")
 def test_a_rate_limit_delays_requests_beyond_the_burst(script, clock):
     transport = Transport(script.config, clock, limiter=TokenBucket(10, 2, clock))
     script.reply(200, NODE)
@@ -374,6 +386,7 @@ def test_the_token_is_sent_with_each_request(script, clock):
     transport.close()
 
 
+@pytest.mark.requirement("RUNTIME-41")
 def test_a_credential_is_asked_for_again_after_a_few_seconds_and_after_a_refusal(script, clock):
     asked = []
 
@@ -396,6 +409,7 @@ def test_a_credential_is_asked_for_again_after_a_few_seconds_and_after_a_refusal
     transport.close()
 
 
+@pytest.mark.requirement("RUNTIME-42")
 def test_a_connection_that_ended_while_it_was_idle_is_replaced_before_a_request_is_sent(script):
     transport = Transport(script.config, SystemClock())
 
@@ -430,6 +444,7 @@ def test_closing_drops_idle_connections_and_those_that_come_back_later(script):
         transport.request("GET", "/x")
 
 
+@pytest.mark.requirement("RUNTIME-89")
 def test_the_resolution_of_a_name_is_measured_when_asked_and_an_address_has_none(script, clock):
     seen = []
     named = ClientConfig.for_url(script.url.replace("127.0.0.1", "localhost"))
@@ -569,6 +584,7 @@ def test_writes_are_told_to_observers(script, client):
     ]
 
 
+@pytest.mark.requirement("RUNTIME-89")
 def test_requests_are_counted_and_measured_when_asked(script, clock):
     metrics = Metrics(detailed_requests=True)
     transport = Transport(script.config, clock, observer=metrics.observe_request("api"))

@@ -91,6 +91,7 @@ def process(world, request=REQUEST, priority=0):
 TOTAL = "controller_runtime_reconcile_total"
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_a_plain_success_forgets_failures_and_asks_for_nothing(world):
     w = world(Scripted(TransportError("x"), Result()))
     process(w)
@@ -102,6 +103,7 @@ def test_a_plain_success_forgets_failures_and_asks_for_nothing(world):
     assert (w.count(TOTAL, result="success"), w.count(TOTAL, result="error")) == (1, 1)
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_requeue_after_waits_exactly_so_long_with_the_same_priority(world):
     w = world(Scripted(Result(requeue_after=30)))
     process(w, priority=LOW_PRIORITY)
@@ -111,6 +113,7 @@ def test_requeue_after_waits_exactly_so_long_with_the_same_priority(world):
     assert w.engine.queue.get() == (REQUEST, LOW_PRIORITY)
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_a_result_may_name_another_priority(world):
     w = world(Scripted(Result(requeue_after=30, priority=7)))
     process(w)
@@ -118,6 +121,7 @@ def test_a_result_may_name_another_priority(world):
     assert w.engine.queue.get() == (REQUEST, 7)
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_an_exception_backs_off_with_the_same_priority(world):
     w = world(Scripted(RuntimeError("boom"), RuntimeError("boom")))
     process(w, priority=LOW_PRIORITY)
@@ -132,6 +136,7 @@ def test_an_exception_backs_off_with_the_same_priority(world):
     assert w.count("controller_runtime_reconcile_panics_total") == 0
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_a_terminal_error_is_counted_and_not_retried_nor_forgotten(world):
     w = world(Scripted(RuntimeError("boom"), TerminalError("never")))
     process(w)
@@ -144,6 +149,7 @@ def test_a_terminal_error_is_counted_and_not_retried_nor_forgotten(world):
     assert w.count(TOTAL, result="error") == 2
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_a_bug_is_counted_as_a_panic_and_retried(world):
     w = world(Scripted(AttributeError("no such thing")))
     process(w)
@@ -151,6 +157,7 @@ def test_a_bug_is_counted_as_a_panic_and_retried(world):
     assert REQUEST in w.engine.queue.delayed()
 
 
+@pytest.mark.requirement("RUNTIME-61")
 def test_a_conflict_is_retried_quietly(world):
     w = world(Scripted(ConflictError("changed meanwhile", status=409)))
     with structlog.testing.capture_logs() as logs:
@@ -159,6 +166,7 @@ def test_a_conflict_is_retried_quietly(world):
     assert [entry["log_level"] for entry in logs] == ["debug"]
 
 
+@pytest.mark.requirement("RUNTIME-62")
 def test_only_the_own_time_limit_counts_as_a_timeout(world):
     clock_of = []
     slow = Scripted(lambda: clock_of[0].step(61) or Result(), Result())
@@ -171,6 +179,7 @@ def test_only_the_own_time_limit_counts_as_a_timeout(world):
     assert w.count(TOTAL, result="success") == 2
 
 
+@pytest.mark.requirement("RUNTIME-62")
 def test_a_request_refused_for_lack_of_time_is_a_timeout_and_an_error(world):
     w = world(Scripted(DeadlineExceededError("late")))
     process(w)
@@ -178,6 +187,7 @@ def test_a_request_refused_for_lack_of_time_is_a_timeout_and_an_error(world):
     assert w.count(TOTAL, result="error") == 1
 
 
+@pytest.mark.requirement("RUNTIME-63")
 def test_every_pass_has_the_controller_object_and_an_id_of_its_own_in_its_log_context(world):
     contexts = []
 
@@ -198,6 +208,7 @@ def test_every_pass_has_the_controller_object_and_an_id_of_its_own_in_its_log_co
     assert len({c["reconcile_id"] for c in contexts}) == 2
 
 
+@pytest.mark.requirement("RUNTIME-63")
 def test_done_is_called_on_every_path(world):
     w = world(Scripted(Result(), RuntimeError("x"), TerminalError("x"), KeyError("x"), Result(requeue_after=1)))
     w.engine.watch(w.cache.informer(CoreNode), enqueue_self)
@@ -208,6 +219,7 @@ def test_done_is_called_on_every_path(world):
     eventually(lambda: w.engine.queue.processing() == {})
 
 
+@pytest.mark.requirement("CLAIM-71", "RUNTIME-57")
 def test_workers_start_only_when_every_first_list_was_delivered(world):
     r = Scripted()
     w = world(r, sync_timeout=1e6)  # steps of the clock may come faster than the reflector's tries
@@ -229,6 +241,7 @@ def test_workers_start_only_when_every_first_list_was_delivered(world):
     assert r.seen == [REQUEST]
 
 
+@pytest.mark.requirement("RUNTIME-57")
 def test_a_kind_that_never_lists_ends_the_controller_with_its_name(world):
     w = world(Scripted(), sync_timeout=120.0)
     w.engine.watch(w.cache.informer(Job), enqueue_self)
@@ -246,6 +259,7 @@ def test_a_kind_that_never_lists_ends_the_controller_with_its_name(world):
     assert "jobs.batch" in str(w.errors[0])
 
 
+@pytest.mark.requirement("RUNTIME-58")
 def test_a_standby_fills_its_queue_and_works_on_it_only_when_it_runs(world):
     r = Scripted()
     w = world(r)
@@ -262,6 +276,7 @@ def test_a_standby_fills_its_queue_and_works_on_it_only_when_it_runs(world):
     eventually(lambda: r.seen == [REQUEST])
 
 
+@pytest.mark.requirement("RUNTIME-59")
 def test_a_watch_added_after_the_start_begins_at_once(world):
     r = Scripted()
     w = world(r)
@@ -273,6 +288,7 @@ def test_a_watch_added_after_the_start_begins_at_once(world):
     eventually(lambda: r.seen == [REQUEST])
 
 
+@pytest.mark.requirement("RUNTIME-59")
 def test_starting_twice_is_an_error(world):
     w = world(Scripted())
     w.start()
@@ -281,6 +297,7 @@ def test_starting_twice_is_an_error(world):
         w.engine.run(w.stop)
 
 
+@pytest.mark.requirement("RUNTIME-55")
 def test_the_first_listing_is_overtaken_by_a_real_change(world):
     order = []
     gate = threading.Event()
@@ -309,6 +326,7 @@ def node_named(name, **metadata):
     return CoreNode.from_json({"metadata": {"name": name, **metadata}})
 
 
+@pytest.mark.requirement("RUNTIME-66")
 def test_a_channel_wakes_every_controller_that_listens_even_before_it_starts(world):
     first, second = Scripted(), Scripted()
     w, other = world(first), world(second)
@@ -325,6 +343,7 @@ def test_a_channel_wakes_every_controller_that_listens_even_before_it_starts(wor
     eventually(lambda: len(first.seen) == 2 and len(second.seen) == 3)
 
 
+@pytest.mark.requirement("RUNTIME-66")
 def test_a_listener_of_a_channel_that_raises_hurts_neither_the_sender_nor_other_listeners():
     channel = Channel()
     heard = []
@@ -340,6 +359,7 @@ def test_a_listener_of_a_channel_that_raises_hurts_neither_the_sender_nor_other_
     assert [log["name"] for log in logs] == ["n1"]
 
 
+@pytest.mark.requirement("FAULT-30", "RUNTIME-26")
 def test_a_mapper_that_hangs_holds_up_only_its_own_controller(world):
     quick, slow = Scripted(), Scripted()
     w, other = world(quick), world(slow)
@@ -361,6 +381,7 @@ def test_a_mapper_that_hangs_holds_up_only_its_own_controller(world):
     eventually(lambda: slow.seen == [REQUEST])
 
 
+@pytest.mark.requirement("RUNTIME-64")
 def test_both_old_and_new_owner_hear_of_a_change(world):
     r = Scripted()
     w = world(r)
@@ -382,6 +403,7 @@ def test_both_old_and_new_owner_hear_of_a_change(world):
     assert r.seen[3] == Request("", "n2")
 
 
+@pytest.mark.requirement("RUNTIME-65")
 def test_a_mapped_event_wakes_each_request_once(world):
     r = Scripted()
     w = world(r)
@@ -393,6 +415,7 @@ def test_a_mapped_event_wakes_each_request_once(world):
     assert r.seen == [REQUEST, Request("", "n2")]
 
 
+@pytest.mark.requirement("RUNTIME-65")
 def test_a_deletion_that_was_missed_still_wakes_the_object(world):
     r = Scripted()
     w = world(r)
@@ -419,6 +442,7 @@ def test_a_deletion_that_was_missed_still_wakes_the_object(world):
     assert w.cache.lister(CoreNode).get("n1") is None
 
 
+@pytest.mark.requirement("RUNTIME-60")
 def test_stop_lets_the_worker_end_its_pass(world):
     entered, leave, ended = threading.Event(), threading.Event(), []
 

@@ -45,6 +45,7 @@ CHUNKED = HEAD + b"Transfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n2;x=y\r\nlo\r\n
 INTERIM = b"HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n" + SIZED
 
 
+@pytest.mark.requirement("RUNTIME-44")
 @settings(deadline=None, max_examples=60)
 @given(reply=st.sampled_from([SIZED, CHUNKED, INTERIM]), cuts=st.lists(st.integers(0, 140), max_size=6))
 def test_a_reply_is_the_same_however_it_is_cut(reply, cuts):
@@ -97,6 +98,7 @@ def test_a_chunk_without_a_size_is_an_error():
         reply_to([HEAD + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n"])
 
 
+@pytest.mark.requirement("RUNTIME-44")
 @settings(deadline=None, max_examples=40)
 @given(
     reply=st.sampled_from([SIZED, CHUNKED, INTERIM, HEAD + b"\r\nhello"]),

@@ -61,6 +61,7 @@ def judged(server, **metadata):
         return json.load(connection.getresponse())["response"]
 
 
+@pytest.mark.requirement("FIELD-13")
 def test_a_flood_of_connections_takes_its_own_places_and_not_that_of_a_probe(connect, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", 10 * PATIENCE)
     server = HttpServer("health", "127.0.0.1:0", [lambda _: plain(200, "ok")])
@@ -107,11 +108,13 @@ def test_a_request_that_is_being_answered_outlasts_those_that_ask_nothing(connec
         assert b"200 OK" in scrape.recv(99)
 
 
+@pytest.mark.requirement("FIELD-13")
 @pytest.mark.parametrize("start", [b"POST /", b"POST / HTTP/1.1\r\na: "])
 def test_admission_reads_no_endless_head(admission, connect, start):
     assert b" 431 " in connect(admission, start.ljust(LARGEST_HEAD, b"x")).recv(99)
 
 
+@pytest.mark.requirement("FIELD-13")
 def test_bodies_that_never_end_share_one_allowance_and_keep_no_review_out(admission, connect):
     nearly = b"POST / HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % BODY_LIMIT + bytes(BODY_LIMIT - 1)
     flood = [connect(admission, nearly) for _ in range(8)]
@@ -120,6 +123,7 @@ def test_bodies_that_never_end_share_one_allowance_and_keep_no_review_out(admiss
     assert judged(admission, annotations={"text": '{"a",[\\' * 300_000})["allowed"]
 
 
+@pytest.mark.requirement("FIELD-13")
 @pytest.mark.parametrize(("count", "why"), [(TOKEN_LIMIT, "shorten the object's"), (1000, "1000 unreadable fields")])
 def test_what_would_swell_when_it_is_decoded_is_denied(admission, count, why):
     answer = judged(admission, finalizers=[{}] * count)

@@ -63,6 +63,7 @@ def test_an_object_that_wrote_nothing_passes(world):
     assert world.gate.open_for(OWNER)
 
 
+@pytest.mark.requirement("RUNTIME-68")
 def test_the_gate_is_shut_until_the_cache_has_the_write(world):
     world.jobs.hold()
     written = world.jobs.add(job())
@@ -73,6 +74,7 @@ def test_the_gate_is_shut_until_the_cache_has_the_write(world):
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-69")
 def test_a_bookmark_alone_opens_the_gate(world):
     version = int(world.jobs.touch())
     world.wrote_job(version)
@@ -81,6 +83,7 @@ def test_a_bookmark_alone_opens_the_gate(world):
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-69")
 def test_another_uid_of_the_owner_clears_the_record(world):
     world.wrote_job(99)
     assert not world.gate.open_for(OWNER)
@@ -88,12 +91,14 @@ def test_another_uid_of_the_owner_clears_the_record(world):
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-69")
 def test_the_deletion_of_the_owner_clears_the_record(world):
     world.wrote_job(99)
     world.nodes.remove(None, "n1")
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-69")
 def test_a_version_that_is_no_number_does_not_block(world):
     world.wrote_job("not-a-number")
     assert world.gate.open_for(OWNER)
@@ -148,6 +153,7 @@ def test_a_deletion_is_over_when_another_object_has_the_name(world):
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-69")
 def test_a_server_whose_versions_went_back_does_not_block_for_ever(world):
     world.wrote_job(10_000)
     assert not world.gate.open_for(OWNER)
@@ -171,6 +177,7 @@ def test_only_the_newest_version_of_several_writes_counts(world):
     eventually(lambda: world.gate.open_for(OWNER))
 
 
+@pytest.mark.requirement("RUNTIME-68")
 def test_a_second_pass_is_put_off_and_not_run_on_the_past(world):
     """The classic: create a dependant, be woken again before the cache shows it, create another."""
     observers = []

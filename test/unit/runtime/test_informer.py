@@ -73,6 +73,7 @@ def node(name, **metadata):
     return {"metadata": {"name": name, **metadata}}
 
 
+@pytest.mark.requirement("RUNTIME-19")
 def test_an_object_is_new_or_changed_by_its_presence_not_by_the_word_of_the_event(world):
     w = world()
     w.listen()
@@ -87,6 +88,7 @@ def test_an_object_is_new_or_changed_by_its_presence_not_by_the_word_of_the_even
     assert w.events[1].old.metadata.resource_version == "11"
 
 
+@pytest.mark.requirement("RUNTIME-20")
 def test_the_store_has_taken_a_change_before_a_handler_hears_of_it(world):
     w = world()
     seen = []
@@ -97,6 +99,7 @@ def test_the_store_has_taken_a_change_before_a_handler_hears_of_it(world):
     assert seen[0] is not None
 
 
+@pytest.mark.requirement("RUNTIME-21")
 def test_a_deletion_tells_the_last_state(world):
     w = world()
     w.listen()
@@ -110,6 +113,7 @@ def test_a_deletion_tells_the_last_state(world):
     assert w.informer.lister.get("n1") is None
 
 
+@pytest.mark.requirement("RUNTIME-21")
 def test_a_missed_deletion_is_found_by_a_list_and_comes_before_new_objects(world):
     w = world()
     w.listen()
@@ -132,6 +136,7 @@ def test_a_missed_deletion_is_found_by_a_list_and_comes_before_new_objects(world
     assert w.events[2].object.name == "new"
 
 
+@pytest.mark.requirement("RUNTIME-22")
 def test_a_recreation_that_was_missed_is_one_update_with_another_uid(world):
     w = world()
     w.listen()
@@ -150,6 +155,7 @@ def test_a_recreation_that_was_missed_is_one_update_with_another_uid(world):
     assert (w.events[1].old.uid, w.events[1].new.uid) == ("first", "second")
 
 
+@pytest.mark.requirement("RUNTIME-31")
 def test_a_list_of_unchanged_objects_is_silent(world):
     w = world()
     w.listen()
@@ -175,6 +181,7 @@ def test_a_repeated_older_event_changes_nothing(world):
     assert w.informer.lister.get("n1").metadata.labels == {"v": "2"}
 
 
+@pytest.mark.requirement("RUNTIME-23")
 def test_the_store_knows_the_version_that_it_is_in_step_with(world):
     w = world()
     w.start()
@@ -188,6 +195,7 @@ def test_the_store_knows_the_version_that_it_is_in_step_with(world):
     eventually(lambda: w.informer.store.version == "13")
 
 
+@pytest.mark.requirement("RUNTIME-24")
 def test_field_ownership_is_not_stored_and_a_transform_runs_before_storing(world):
     def drop_labels(obj):
         return {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k != "labels"}}
@@ -203,6 +211,7 @@ def test_field_ownership_is_not_stored_and_a_transform_runs_before_storing(world
     assert b"labels" not in entry.raw
 
 
+@pytest.mark.requirement("RUNTIME-15")
 def test_an_object_that_the_model_cannot_read_is_skipped_by_name(world):
     w = world()
     w.listen()
@@ -217,6 +226,7 @@ def test_an_object_that_the_model_cannot_read_is_skipped_by_name(world):
     assert "spec.unschedulable" in entry["fields"][0]
 
 
+@pytest.mark.requirement("RUNTIME-29")
 def test_an_empty_list_still_syncs(world):
     w = world()
     registration = w.listen()
@@ -225,6 +235,7 @@ def test_an_empty_list_still_syncs(world):
     assert registration.wait_for_sync(w.stop, 5)
 
 
+@pytest.mark.requirement("RUNTIME-29")
 def test_a_handler_has_synced_only_when_its_initial_events_were_delivered(world):
     w = world()
     leave = threading.Event()
@@ -244,6 +255,7 @@ def test_a_handler_has_synced_only_when_its_initial_events_were_delivered(world)
     assert registration.wait_for_sync(w.stop, 5)
 
 
+@pytest.mark.requirement("RUNTIME-29")
 def test_waiting_for_a_sync_ends_with_its_time_or_a_stop(world):
     w = world()
     registration = w.listen()
@@ -263,6 +275,7 @@ def test_waiting_for_a_sync_ends_with_its_time_or_a_stop(world):
     assert not registration.wait_for_sync(w.stop, 30)
 
 
+@pytest.mark.requirement("RUNTIME-28")
 def test_a_late_handler_first_hears_what_is_there_then_what_comes(world):
     w = world()
     w.source.add(node("n1"))
@@ -275,6 +288,7 @@ def test_a_late_handler_first_hears_what_is_there_then_what_comes(world):
     assert [event.initial for event in events] == [True, False]
 
 
+@pytest.mark.requirement("RUNTIME-26")
 def test_a_handler_that_raises_loses_that_event_and_goes_on_after_a_second(world):
     w = world()
     heard = []
@@ -299,6 +313,7 @@ def test_a_handler_that_raises_loses_that_event_and_goes_on_after_a_second(world
     eventually(lambda: heard == ["one", "two"])
 
 
+@pytest.mark.requirement("RUNTIME-30")
 def test_a_handler_removed_during_a_delivery_hears_nothing_more(world):
     w = world()
     entered, leave = threading.Event(), threading.Event()
@@ -323,6 +338,7 @@ def test_a_handler_removed_during_a_delivery_hears_nothing_more(world):
     assert heard == ["n1"]
 
 
+@pytest.mark.requirement("RUNTIME-30")
 def test_adding_and_removing_handlers_does_not_pile_anything_up(world):
     w = world()
     w.start()
@@ -334,6 +350,7 @@ def test_adding_and_removing_handlers_does_not_pile_anything_up(world):
     assert len(w.informer._threads) == 1
 
 
+@pytest.mark.requirement("RUNTIME-27")
 def test_a_direct_handler_has_heard_when_the_change_is_done_and_has_no_thread(world):
     w = world()
     registration = w.listen(direct=True)
@@ -351,6 +368,7 @@ def test_a_direct_handler_has_heard_when_the_change_is_done_and_has_no_thread(wo
     assert (len(w.events), len(late)) == (2, 3)
 
 
+@pytest.mark.requirement("RUNTIME-27")
 def test_a_direct_handler_that_raises_loses_that_event_alone(world):
     w = world()
     heard = []
@@ -370,6 +388,7 @@ def test_a_direct_handler_that_raises_loses_that_event_alone(world):
     assert [log["event"] for log in logs if log["log_level"] == "error"] == ["handler failed; the event is lost to it"]
 
 
+@pytest.mark.requirement("RUNTIME-30")
 def test_an_informer_that_has_stopped_takes_no_handler_and_never_restarts(world):
     w = world().start()
     w.end()
@@ -384,6 +403,7 @@ class Unspread(random.Random):
         return (a + b) / 2
 
 
+@pytest.mark.requirement("RUNTIME-32")
 def test_a_resync_replays_the_store_to_those_who_asked_and_asks_no_server():
     clock = FakeClock()
     source = FakeSource(CoreNode.resource)
@@ -409,6 +429,7 @@ def test_a_resync_replays_the_store_to_those_who_asked_and_asks_no_server():
     thread.join(5)
 
 
+@pytest.mark.requirement("RUNTIME-32")
 def test_a_resync_leaves_out_what_a_handler_has_newer_news_of(world):
     w = world()
     entered, leave = threading.Event(), threading.Event()
@@ -433,6 +454,7 @@ def test_a_resync_leaves_out_what_a_handler_has_newer_news_of(world):
     assert isinstance(heard[1], CreateEvent)
 
 
+@pytest.mark.requirement("RUNTIME-32")
 def test_the_informers_of_a_cache_resync_up_to_a_tenth_apart():
     clock = FakeClock()
     cache = Cache(None, clock, make_source=lambda kind, namespace: FakeSource(kind.resource), rng=random.Random(3))
@@ -446,6 +468,7 @@ def test_the_informers_of_a_cache_resync_up_to_a_tenth_apart():
     assert max(dues) > 1070
 
 
+@pytest.mark.requirement("RUNTIME-32")
 def test_a_resync_period_is_at_least_a_second(world):
     w = world()
     assert w.listen(resync_period=0.01).resync_period == 1.0
@@ -466,6 +489,7 @@ def names(objects):
     return sorted(obj.name for obj in objects)
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_a_changed_value_moves_the_object_in_the_index(world):
     w = world(Pod, indexers={"node": by_node})
     w.source.add(pod("p", "n1"))
@@ -480,6 +504,7 @@ def test_a_changed_value_moves_the_object_in_the_index(world):
     assert w.informer.lister.index_values("node") == []
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_an_object_may_have_several_values_and_shared_ones_stay(world):
     w = world(indexers={"label": lambda obj: obj.metadata.labels})
     w.source.add(node("a", labels={"x": "", "y": ""}))
@@ -491,6 +516,7 @@ def test_an_object_may_have_several_values_and_shared_ones_stay(world):
     assert names(w.informer.lister.by_index("label", "x")) == ["a"]
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_an_index_added_later_covers_what_is_there(world):
     w = world(Pod)
     w.source.add(pod("p", "n1"))
@@ -499,12 +525,14 @@ def test_an_index_added_later_covers_what_is_there(world):
     assert names(w.informer.lister.by_index("node", "n1")) == ["p"]
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_a_second_index_of_the_same_name_is_an_error(world):
     w = world(Pod, indexers={"node": by_node})
     with pytest.raises(ValueError, match='"node" exists'):
         w.informer.add_indexers({"node": lambda obj: []})
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_an_unknown_index_is_an_error_and_an_unknown_value_is_empty(world):
     w = world(Pod, indexers={"node": by_node})
     with pytest.raises(KeyError, match="there is: node"):
@@ -512,6 +540,7 @@ def test_an_unknown_index_is_an_error_and_an_unknown_value_is_empty(world):
     assert w.informer.lister.by_index("node", "nowhere") == []
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_an_empty_value_never_matches(world):
     w = world(Pod, indexers={"node": by_node, field_index_name("n"): field_indexer(lambda p: p.spec.node_name)})
     w.source.add(pod("unscheduled"))
@@ -520,6 +549,7 @@ def test_an_empty_value_never_matches(world):
     assert w.informer.lister.by_fields({"n": ""}) == []
 
 
+@pytest.mark.requirement("RUNTIME-33")
 def test_the_namespace_index_is_always_there(world):
     w = world(Pod)
     w.source.add(pod("a", namespace="one"))
@@ -530,6 +560,7 @@ def test_the_namespace_index_is_always_there(world):
     assert names(w.informer.lister.list()) == ["a", "b"]
 
 
+@pytest.mark.requirement("RUNTIME-34")
 def test_field_selectors_match_exactly_intersect_and_keep_to_a_namespace(world):
     w = world(
         Pod,
@@ -574,11 +605,13 @@ def cache():
     return Cache(None, FakeClock(), make_source=lambda kind, namespace: FakeSource(kind.resource))
 
 
+@pytest.mark.requirement("RUNTIME-35")
 def test_reading_a_kind_that_nobody_watches_is_an_error_with_the_fix(cache):
     with pytest.raises(LookupError, match=r"jobs\.batch.*cache\.informer\(Job\)"):
         cache.lister(Job)
 
 
+@pytest.mark.requirement("RUNTIME-35")
 def test_reading_without_a_start_is_an_error_and_not_an_empty_answer(world):
     w = world()
     errors = []
@@ -647,6 +680,7 @@ def test_informers_of_several_namespaces_are_told_apart(cache):
     assert cache.covering(Pod, "three") is None
 
 
+@pytest.mark.requirement("RUNTIME-25")
 def test_a_change_of_a_cached_object_is_caught(world):
     clock = FakeClock()
     source = FakeSource(CoreNode.resource)
@@ -687,6 +721,7 @@ def test_decoded_objects_are_bounded_and_the_rest_is_decoded_when_read(world):
     assert store.decoded() == 1
 
 
+@pytest.mark.requirement("RUNTIME-7", "OPS-2")
 def test_a_server_that_went_back_in_time_is_believed_after_a_list(world):
     w = world()
     w.listen()

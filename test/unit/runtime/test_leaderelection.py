@@ -148,6 +148,7 @@ def pass_time(clock, seconds, until=lambda: False, step=0.5):
     return passed
 
 
+@pytest.mark.requirement("RUNTIME-70")
 def test_the_first_candidate_creates_the_lease_and_leads(server, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -177,6 +178,7 @@ def test_a_new_leader_knows_since_when_nobody_led(clock, candidate):
     assert (a.leadership.vacant_since, b.leadership.vacant_since) == (None, left)
 
 
+@pytest.mark.requirement("RUNTIME-71")
 def test_after_a_crash_the_other_takes_over_when_the_lease_has_not_changed_for_its_duration(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -190,6 +192,7 @@ def test_after_a_crash_the_other_takes_over_when_the_lease_has_not_changed_for_i
     assert not a.leadership.is_leader()
 
 
+@pytest.mark.requirement("RUNTIME-72")
 def test_a_clean_release_lets_the_other_lead_at_its_next_try(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -204,6 +207,7 @@ def test_a_clean_release_lets_the_other_lead_at_its_next_try(server, clock, cand
     assert server.spec["leaseTransitions"] == 1
 
 
+@pytest.mark.requirement("RUNTIME-72")
 def test_a_release_is_repeated_on_conflict(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -220,6 +224,7 @@ def test_a_release_that_is_forbidden_holds_up_no_end(server, candidate):
     assert server.requests.count("patch") == 1
 
 
+@pytest.mark.requirement("RUNTIME-72")
 def test_a_release_leaves_a_lease_of_somebody_else_alone(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -228,6 +233,7 @@ def test_a_release_leaves_a_lease_of_somebody_else_alone(server, candidate):
     assert server.spec["holderIdentity"] == "b"
 
 
+@pytest.mark.requirement("RUNTIME-73")
 def test_an_outage_shorter_than_the_renew_deadline_is_survived(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -240,6 +246,7 @@ def test_an_outage_shorter_than_the_renew_deadline_is_survived(server, clock, ca
     assert a.outcome is None
 
 
+@pytest.mark.requirement("RUNTIME-73")
 def test_an_outage_longer_than_the_renew_deadline_loses_the_lease(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -251,6 +258,7 @@ def test_an_outage_longer_than_the_renew_deadline_loses_the_lease(server, clock,
     assert not a.leadership.is_leader()
 
 
+@pytest.mark.requirement("FIELD-167")
 def test_a_lead_that_ends_because_its_renewals_are_refused_says_so_in_the_servers_words(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -275,6 +283,7 @@ def test_a_lease_taken_by_another_is_lost_at_once(server, clock, candidate):
     assert passed <= 3
 
 
+@pytest.mark.requirement("RUNTIME-75")
 def test_renewals_need_no_read_unless_somebody_else_wrote(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -290,6 +299,7 @@ def test_renewals_need_no_read_unless_somebody_else_wrote(server, clock, candida
     assert len(a.slow) == 1
 
 
+@pytest.mark.requirement("RUNTIME-71")
 def test_clocks_that_differ_by_a_day_do_not_matter(server, clock, candidate):
     skewed = FakeClock(clock.now() + timedelta(days=1))
     a = candidate("a").compete()
@@ -302,6 +312,7 @@ def test_clocks_that_differ_by_a_day_do_not_matter(server, clock, candidate):
     assert not b.leadership.is_leader()
 
 
+@pytest.mark.requirement("RUNTIME-71")
 def test_a_lease_from_the_future_expires_by_our_own_observation(server, clock, candidate):
     future = format_micro_time(clock.now() + timedelta(days=365))
     server.body = {
@@ -314,6 +325,7 @@ def test_a_lease_from_the_future_expires_by_our_own_observation(server, clock, c
     assert b.leadership.transitions == 5
 
 
+@pytest.mark.requirement("RUNTIME-74")
 def test_a_process_that_was_frozen_does_not_lead_when_it_wakes(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -335,6 +347,7 @@ def test_without_an_election_leadership_is_immediate_and_for_good(clock):
     leadership.check()
 
 
+@pytest.mark.requirement("RUNTIME-75")
 def test_the_acquire_time_is_kept_when_renewing(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
@@ -344,6 +357,7 @@ def test_the_acquire_time_is_kept_when_renewing(server, clock, candidate):
     assert server.spec["renewTime"] != renewed
 
 
+@pytest.mark.requirement("RUNTIME-75")
 def test_the_same_identity_gets_its_lease_back_without_a_transition(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -352,6 +366,7 @@ def test_the_same_identity_gets_its_lease_back_without_a_transition(server, cloc
     assert server.spec["leaseTransitions"] == 0
 
 
+@pytest.mark.requirement("RUNTIME-70")
 def test_tries_are_spread_by_up_to_120_percent(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
@@ -369,6 +384,7 @@ def test_stop_ends_the_waiting(server, clock, candidate):
     assert b.outcome is None
 
 
+@pytest.mark.requirement("RUNTIME-70")
 @pytest.mark.parametrize(
     "options",
     [
@@ -388,6 +404,7 @@ def test_identities_never_repeat():
     assert LeaderElectionOptions(name="x").identity != LeaderElectionOptions(name="x").identity
 
 
+@pytest.mark.requirement("FAULT-35", "FIELD-83")
 def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candidate):
     """It is committed, and its answer comes after the client has given up: half of the renew deadline later."""
     leader = candidate("a")
@@ -408,6 +425,7 @@ def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candid
     assert server.spec["leaseTransitions"] == 0
 
 
+@pytest.mark.requirement("OPS-2")
 @pytest.mark.parametrize("leads", [True, False])
 def test_a_lease_that_went_back_ends_leader_and_standby(server, clock, candidate, leads):
     a = candidate("a")

@@ -69,6 +69,7 @@ def without_ipv6(request, monkeypatch):
     monkeypatch.setattr(socket, "socket", Refusing)
 
 
+@pytest.mark.requirement("FIELD-177")
 @pytest.mark.parametrize("host", ["", "::", "localhost"])
 def test_every_family_that_the_machine_has_is_served(host):
     with listening(host) as port:
@@ -90,6 +91,7 @@ def test_every_address_of_ipv4_is_served_alone_when_that_is_asked_for():
         assert reached(port) == ["127.0.0.1"]
 
 
+@pytest.mark.requirement("FIELD-177")
 @pytest.mark.usefixtures("without_ipv6")
 @pytest.mark.parametrize("host", ["", "::", "localhost"])
 def test_where_ipv6_does_not_exist_ipv4_is_served(host):
@@ -119,6 +121,7 @@ def test_nothing_is_left_open_by_a_port_that_is_refused():
         assert reached(port) == LOOPBACKS
 
 
+@pytest.mark.requirement("FIELD-7")
 @pytest.mark.parametrize("address", [":0", "[::]:0", "localhost:0"])
 def test_probes_and_metrics_answer_at_every_loopback_address(address):
     server = HttpServer("probes", address, [lambda request: Response(200, "text/plain", request.path.encode())])
@@ -137,6 +140,7 @@ def test_probes_and_metrics_answer_at_every_loopback_address(address):
     assert answers == dict.fromkeys(LOOPBACKS, b"/healthz")
 
 
+@pytest.mark.requirement("FIELD-7")
 def test_the_agents_metrics_are_served_on_every_family_too():
     with serve_metrics(":0", dict) as server:
         answering = reached(server.server_port)

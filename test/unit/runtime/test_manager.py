@@ -93,6 +93,7 @@ def get(url):
             return error.code, error.read().decode()
 
 
+@pytest.mark.requirement("RUNTIME-77")
 def test_groups_stop_in_order_and_each_only_after_the_one_before(start):
     journal = []
     manager = make(start)
@@ -108,6 +109,7 @@ def test_groups_stop_in_order_and_each_only_after_the_one_before(start):
     assert [entry for entry in journal if entry[0] == "-"] == ["-other", "-leader", "-webhook"]
 
 
+@pytest.mark.requirement("FIELD-67", "RUNTIME-78")
 def test_a_runnable_that_fails_stops_the_manager_with_its_error(start):
     class Broken:
         def run(self, stop):
@@ -125,6 +127,7 @@ def test_a_runnable_that_fails_stops_the_manager_with_its_error(start):
     assert journal == ["+leader", "-leader"]
 
 
+@pytest.mark.requirement("RUNTIME-77")
 def test_a_runnable_that_hangs_is_named_when_the_grace_period_is_over(start):
     release = threading.Event()
 
@@ -144,6 +147,7 @@ def test_a_runnable_that_hangs_is_named_when_the_grace_period_is_over(start):
     assert "hung-one" in str(error)
 
 
+@pytest.mark.requirement("RUNTIME-77")
 def test_the_grace_period_is_thirty_seconds_unless_told_otherwise(start):
     release = threading.Event()
 
@@ -170,6 +174,7 @@ def test_the_grace_period_is_thirty_seconds_unless_told_otherwise(start):
     assert "30 s" in str(error)
 
 
+@pytest.mark.requirement("RUNTIME-81")
 def test_probes_answer_while_everything_else_stops(start):
     release = threading.Event()
 
@@ -188,6 +193,7 @@ def test_probes_answer_while_everything_else_stops(start):
     assert running.end() is None
 
 
+@pytest.mark.requirement("FAULT-30", "RUNTIME-76")
 def test_a_process_that_leads_without_renewing_is_not_healthy(start):
     clock = FakeClock()
     election = LeaderElectionOptions(name="lock", namespace="ns")
@@ -201,6 +207,7 @@ def test_a_process_that_leads_without_renewing_is_not_healthy(start):
     assert manager.checks.handle("/readyz", {"exclude": ["informers"]}).status == 200
 
 
+@pytest.mark.requirement("RUNTIME-40")
 def test_the_election_has_connections_a_timeout_and_a_limit_of_its_own(start):
     election = LeaderElectionOptions(name="lock", namespace="ns")
     manager = make(start, leader_election=election, queries_per_second=1.0)
@@ -210,6 +217,7 @@ def test_the_election_has_connections_a_timeout_and_a_limit_of_its_own(start):
     assert client._timeout == 5.0
 
 
+@pytest.mark.requirement("RUNTIME-78")
 def test_what_is_added_at_run_time_starts_and_during_the_stop_is_refused(start):
     journal = []
     manager = make(start)
@@ -225,6 +233,7 @@ def test_what_is_added_at_run_time_starts_and_during_the_stop_is_refused(start):
         manager.add(Probe("later", journal))
 
 
+@pytest.mark.requirement("RUNTIME-78")
 def test_a_manager_runs_once(start):
     manager = make(start)
     start(manager).end()
@@ -232,6 +241,7 @@ def test_a_manager_runs_once(start):
         manager.run(StopSignal())
 
 
+@pytest.mark.requirement("RUNTIME-59")
 def test_controllers_need_names_of_their_own(start):
     manager = make(start)
 
@@ -264,6 +274,7 @@ def test_a_dependant_wakes_its_owner_beside_what_the_owner_itself_does(start):
         ControllerBuilder(manager, "other").owns(Job)
 
 
+@pytest.mark.requirement("RUNTIME-81")
 def test_probes_answer_before_the_caches_are_synced_and_readiness_follows_them(start):
     manager = make(start, health_address="127.0.0.1:0")
     manager.cache.informer(CoreNode)
@@ -290,6 +301,7 @@ def test_probes_answer_before_the_caches_are_synced_and_readiness_follows_them(s
     running.end()
 
 
+@pytest.mark.requirement("FAULT-21")
 def test_a_manager_that_heard_nothing_of_a_kind_for_too_long_is_not_ready_until_it_hears_again(start):
     manager = make(start, health_address="127.0.0.1:0")
     clock = FakeClock()
@@ -306,6 +318,7 @@ def test_a_manager_that_heard_nothing_of_a_kind_for_too_long_is_not_ready_until_
     running.end()
 
 
+@pytest.mark.requirement("RUNTIME-89")
 def test_metrics_have_their_known_names_from_the_start(start):
     manager = make(start, metrics_address="127.0.0.1:0")
 
@@ -328,6 +341,7 @@ def test_metrics_have_their_known_names_from_the_start(start):
         assert line in body
 
 
+@pytest.mark.requirement("RUNTIME-80")
 def test_no_thread_is_left_behind(start):
     before = set(threading.enumerate())
     manager = make(start, health_address="127.0.0.1:0", metrics_address="127.0.0.1:0")
@@ -346,6 +360,7 @@ def test_no_thread_is_left_behind(start):
     eventually(lambda: not [t for t in set(threading.enumerate()) - before if "process_request" not in t.name])
 
 
+@pytest.mark.requirement("RUNTIME-56")
 def test_priorities_beyond_twenty_five_share_one_label():
     metrics = Metrics()
     queue = metrics.queue("many", dict)

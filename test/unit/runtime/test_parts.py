@@ -76,6 +76,7 @@ def update(old, new):
 OTHER_EVENTS = [CreateEvent(node()), DeleteEvent(node()), GenericEvent(node())]
 
 
+@pytest.mark.requirement("RUNTIME-67")
 @pytest.mark.parametrize(
     ("predicate", "change"),
     [
@@ -91,11 +92,13 @@ def test_change_predicates_filter_updates_only(predicate, change):
     assert all(predicate(event) for event in OTHER_EVENTS)
 
 
+@pytest.mark.requirement("RUNTIME-67")
 @pytest.mark.parametrize("predicate", [p.generation_changed, p.labels_changed])
 def test_a_recreated_object_always_counts_as_changed(predicate):
     assert predicate(update(node(), node(uid="other")))
 
 
+@pytest.mark.requirement("RUNTIME-67")
 def test_predicates_combine():
     yes, no = (lambda event: True), (lambda event: False)
     event = CreateEvent(node())
@@ -107,6 +110,7 @@ def test_predicates_combine():
     assert not p.no_deletes(DeleteEvent(node()))
 
 
+@pytest.mark.requirement("RUNTIME-67")
 def test_a_label_selector_passes_an_object_that_begins_or_ceases_to_match():
     selects = p.labels({"pool": "a"})
     inside, outside = node(labels={"pool": "a", "x": "y"}), node(labels={"pool": "b"})
@@ -134,16 +138,19 @@ def test_an_object_wakes_itself_by_its_new_state():
     assert list(enqueue_self(DeleteEvent(owned()))) == [Request("ns", "j")]
 
 
+@pytest.mark.requirement("RUNTIME-64")
 def test_owners_are_matched_by_group_and_kind_whatever_the_version():
     job = owned(owner("a"), owner("b", kind="Pod"), owner("c", api_version="apps/v1"), owner("d", api_version="v9"))
     assert list(enqueue_owner(CoreNode)(CreateEvent(job))) == [Request("", "a"), Request("", "d")]
 
 
+@pytest.mark.requirement("RUNTIME-64")
 def test_a_namespaced_owner_is_in_the_dependants_namespace():
     job = owned(owner("parent", kind="Job", api_version="batch/v1"))
     assert list(enqueue_owner(Job)(CreateEvent(job))) == [Request("ns", "parent")]
 
 
+@pytest.mark.requirement("RUNTIME-64")
 def test_only_the_controller_is_woken_when_asked_so():
     job = owned(owner("a"), owner("b", controller=True))
     assert list(enqueue_owner(CoreNode, controller_only=True)(CreateEvent(job))) == [Request("", "b")]
@@ -164,6 +171,7 @@ def checks():
     return checks
 
 
+@pytest.mark.requirement("RUNTIME-82")
 def test_reasons_are_withheld_from_the_body(checks):
     report = checks.handle("/readyz", {})
     assert report.status == 500
@@ -172,12 +180,14 @@ def test_reasons_are_withheld_from_the_body(checks):
     assert "secret" not in report.body
 
 
+@pytest.mark.requirement("RUNTIME-82")
 def test_one_check_has_a_path_of_its_own(checks):
     assert checks.handle("/readyz/good", {}).status == 200
     assert checks.handle("/readyz/bad/", {}).status == 500
     assert checks.handle("/readyz/none", {}).status == 404
 
 
+@pytest.mark.requirement("RUNTIME-82")
 def test_checks_can_be_excluded_and_unknown_ones_are_told(checks):
     assert checks.handle("/readyz", {"exclude": ["bad"]}).status == 200
     report = checks.handle("/readyz", {"exclude": ["bad", "typo"], "verbose": [""]})
@@ -186,12 +196,14 @@ def test_checks_can_be_excluded_and_unknown_ones_are_told(checks):
     assert 'no matches for "typo"' in report.body
 
 
+@pytest.mark.requirement("RUNTIME-82")
 def test_without_checks_the_process_is_healthy(checks):
     assert checks.handle("/healthz", {}).body == "ok\n"
     assert "[+]ping ok" in checks.handle("/healthz", {"verbose": [""]}).body
     assert checks.handle("/metrics", {}) is None
 
 
+@pytest.mark.requirement("RUNTIME-82")
 def test_checks_come_before_the_start_and_under_names_of_their_own(checks):
     with pytest.raises(ValueError, match="taken"):
         checks.add_readyz("good", lambda: None)

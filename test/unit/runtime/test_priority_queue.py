@@ -27,6 +27,7 @@ def taken(queue):
     return keys
 
 
+@pytest.mark.requirement("RUNTIME-53")
 def test_higher_priority_goes_first_and_equals_in_order_of_adding(queue):
     queue.add("flood-1", priority=-100)
     queue.add("flood-2", priority=-100)
@@ -35,6 +36,7 @@ def test_higher_priority_goes_first_and_equals_in_order_of_adding(queue):
     assert taken(queue) == ["change-1", "change-2", "flood-1", "flood-2"]
 
 
+@pytest.mark.requirement("RUNTIME-53")
 def test_a_key_is_there_once_and_its_priority_is_only_raised(queue):
     queue.add("a", priority=5)
     queue.add("b", priority=7)
@@ -44,6 +46,7 @@ def test_a_key_is_there_once_and_its_priority_is_only_raised(queue):
     assert queue.get() == ("a", 5)
 
 
+@pytest.mark.requirement("RUNTIME-53")
 def test_a_raised_key_goes_to_the_end_of_its_new_level(queue):
     queue.add("a", priority=-100)
     queue.add("b")
@@ -58,6 +61,7 @@ def test_a_ready_key_stays_ready_when_added_with_a_delay(queue):
     assert queue.delayed() == {}
 
 
+@pytest.mark.requirement("RUNTIME-50")
 def test_a_delayed_key_added_now_is_ready_and_loses_its_later_wake_up(queue, clock):
     queue.add_after("a", 60)
     queue.add("a")
@@ -66,6 +70,7 @@ def test_a_delayed_key_added_now_is_ready_and_loses_its_later_wake_up(queue, clo
     assert len(queue) == 0
 
 
+@pytest.mark.requirement("RUNTIME-49")
 def test_the_earliest_of_several_delays_wins(queue, clock):
     queue.add_after("a", 60)
     queue.add_after("a", 10)
@@ -76,6 +81,7 @@ def test_the_earliest_of_several_delays_wins(queue, clock):
     assert len(queue) == 0
 
 
+@pytest.mark.requirement("RUNTIME-54")
 def test_a_matured_delay_queues_up_behind_what_is_ready(queue, clock):
     queue.add_after("early", 1)
     queue.add("a")
@@ -84,6 +90,7 @@ def test_a_matured_delay_queues_up_behind_what_is_ready(queue, clock):
     assert taken(queue) == ["a", "early", "b"]
 
 
+@pytest.mark.requirement("RUNTIME-54")
 def test_of_delay_and_rate_limit_the_smaller_is_used(clock):
     queue = PriorityQueue(clock, ExponentialLimiter(8.0, 100.0))
     queue.add("a", after=3.0, rate_limited=True)
@@ -125,6 +132,7 @@ def test_a_parked_key_whose_priority_is_raised_is_handed_out_once(queue):
     assert len(queue) == 0
 
 
+@pytest.mark.requirement("RUNTIME-47")
 def test_after_the_shutdown_workers_stop_even_with_keys_left(queue):
     queue.add("a")
     queue.shut_down()
@@ -170,6 +178,7 @@ def test_a_waiting_worker_gets_a_delayed_key_on_time(queue, clock):
     assert got == ["fast", "slow"]
 
 
+@pytest.mark.requirement("RUNTIME-89")
 def test_the_numbers_of_a_queue_are_told(clock):
     class Recorded(QueueMetrics):
         def __init__(self):

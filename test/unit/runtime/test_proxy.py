@@ -114,12 +114,14 @@ def proxied(tmp_path):
     server.close()
 
 
+@pytest.mark.requirement("RUNTIME-43")
 def test_a_request_goes_through_the_proxy(proxied):
     transport, asked, server = proxied
     assert transport.request("GET", "/x").status == 404
     assert asked == [server]
 
 
+@pytest.mark.requirement("RUNTIME-43")
 def test_a_stream_goes_through_the_proxy_and_closing_it_wakes_its_reader(proxied):
     transport, asked, server = proxied
     stream = transport.stream("/x?watch=true", inactivity=60)

@@ -3,6 +3,7 @@
 import threading
 from collections import Counter
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
@@ -121,6 +122,7 @@ class PriorityQueueModel(RuleBasedStateMachine):
 
 
 TestPriorityQueueModel = PriorityQueueModel.TestCase
+TestPriorityQueueModel.pytestmark = [pytest.mark.requirement("RUNTIME-45")]
 TestPriorityQueueModel.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 
 
@@ -211,6 +213,7 @@ class ClassicQueueModel(RuleBasedStateMachine):
 
 
 TestClassicQueueModel = ClassicQueueModel.TestCase
+TestClassicQueueModel.pytestmark = [pytest.mark.requirement("RUNTIME-45")]
 TestClassicQueueModel.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 
 
@@ -357,8 +360,10 @@ class ClassicCrowd(Crowd):
 
 SLOW = [HealthCheck.too_slow]
 TestPriorityCrowd = PriorityCrowd.TestCase
+TestPriorityCrowd.pytestmark = [pytest.mark.requirement("RUNTIME-46")]
 TestPriorityCrowd.settings = settings(
     max_examples=30, stateful_step_count=12, deadline=None, suppress_health_check=SLOW
 )
 TestClassicCrowd = ClassicCrowd.TestCase
+TestClassicCrowd.pytestmark = [pytest.mark.requirement("RUNTIME-46")]
 TestClassicCrowd.settings = settings(max_examples=30, stateful_step_count=12, deadline=None, suppress_health_check=SLOW)

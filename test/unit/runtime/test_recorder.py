@@ -87,6 +87,7 @@ def world():
         one.end()
 
 
+@pytest.mark.requirement("SCHEDULE-36")
 def test_an_event_names_its_object_source_and_time(world):
     w = world().start()
     w.record(type_="Warning")
@@ -119,6 +120,7 @@ def test_events_of_cluster_scoped_objects_are_kept_in_default(world):
     assert w.api.events[0]["metadata"]["namespace"] == "default"
 
 
+@pytest.mark.requirement("STATE-76", "RUNTIME-84")
 def test_a_repeat_raises_the_count_and_the_last_time_of_the_stored_event(world):
     w = world().start()
     w.record()
@@ -132,6 +134,7 @@ def test_a_repeat_raises_the_count_and_the_last_time_of_the_stored_event(world):
     assert event["lastTimestamp"] == "2026-01-01T00:01:00Z"
 
 
+@pytest.mark.requirement("RUNTIME-86")
 def test_a_repeat_of_an_event_that_expired_is_a_new_event(world):
     w = world().start()
     w.record()
@@ -142,6 +145,7 @@ def test_a_repeat_of_an_event_that_expired_is_a_new_event(world):
     assert [event["count"] for event in w.api.events] == [1]
 
 
+@pytest.mark.requirement("STATE-76", "RUNTIME-84")
 def test_the_tenth_different_message_of_a_reason_is_combined(world):
     w = world().start()
     for number in range(12):
@@ -153,6 +157,7 @@ def test_the_tenth_different_message_of_a_reason_is_combined(world):
     assert w.api.events[9]["count"] == 3
 
 
+@pytest.mark.requirement("RUNTIME-84")
 def test_after_a_quiet_window_messages_stand_alone_again(world):
     w = world().start()
     for number in range(9):
@@ -164,6 +169,7 @@ def test_after_a_quiet_window_messages_stand_alone_again(world):
     assert w.api.events[-1]["message"] == "message 10"
 
 
+@pytest.mark.requirement("RUNTIME-85")
 def test_of_a_burst_about_one_object_25_are_written_and_one_more_every_five_minutes(world):
     w = world().start()
     for number in range(30):
@@ -181,6 +187,7 @@ def test_of_a_burst_about_one_object_25_are_written_and_one_more_every_five_minu
     assert w.api.events[-1]["reason"] == "Later"
 
 
+@pytest.mark.requirement("RUNTIME-86")
 def test_a_server_that_is_away_gets_the_event_later_and_once(world):
     w = world().start()
     w.api.fail = [TransportError("away"), TransportError("away"), None]
@@ -196,6 +203,7 @@ def test_a_server_that_is_away_gets_the_event_later_and_once(world):
     assert event["count"] == 1
 
 
+@pytest.mark.requirement("RUNTIME-86")
 def test_after_twelve_tries_the_event_is_given_up(world):
     w = world().start()
     w.api.fail = [TransportError("away")] * 12
@@ -212,6 +220,7 @@ def test_after_twelve_tries_the_event_is_given_up(world):
     assert len(w.api.events) == 1
 
 
+@pytest.mark.requirement("RUNTIME-86")
 def test_what_the_server_refuses_is_not_tried_again(world):
     w = world().start()
     w.api.fail = [ForbiddenError("namespace ns is being terminated", status=403)]
@@ -222,6 +231,7 @@ def test_what_the_server_refuses_is_not_tried_again(world):
     assert [entry["log_level"] for entry in logs] == ["debug"]
 
 
+@pytest.mark.requirement("RUNTIME-83")
 def test_a_full_queue_drops_without_blocking(world):
     w = world(queue_size=3)
     with structlog.testing.capture_logs():
@@ -251,6 +261,7 @@ def test_a_message_is_cut_to_what_the_server_takes(world):
     assert len(w.api.events[0]["message"]) == 1024
 
 
+@pytest.mark.requirement("RUNTIME-88")
 def test_an_event_with_the_same_dedupe_values_is_dropped_for_two_minutes_whatever_it_says(world):
     w = world().start()
 
@@ -297,6 +308,7 @@ def test_the_new_form_names_controller_action_and_note(world):
     assert "series" not in event
 
 
+@pytest.mark.requirement("RUNTIME-87")
 def test_the_first_repeat_begins_a_series_and_further_ones_are_counted_in_memory(world):
     w = world(SeriesSink).start()
     for number in range(5):
@@ -307,6 +319,7 @@ def test_the_first_repeat_begins_a_series_and_further_ones_are_counted_in_memory
     assert w.api.calls == 2
 
 
+@pytest.mark.requirement("RUNTIME-87")
 def test_a_series_is_written_for_the_last_time_after_six_silent_minutes(world):
     w = world(SeriesSink).start()
     for _ in range(5):
@@ -320,6 +333,7 @@ def test_a_series_is_written_for_the_last_time_after_six_silent_minutes(world):
     assert "series" not in w.api.events[1]
 
 
+@pytest.mark.requirement("RUNTIME-87")
 def test_a_lasting_series_is_refreshed_every_half_hour(world):
     w = world(SeriesSink).start()
     w.record()
@@ -333,6 +347,7 @@ def test_a_lasting_series_is_refreshed_every_half_hour(world):
     assert w.api.events[0]["series"]["count"] == 8
 
 
+@pytest.mark.requirement("RUNTIME-87")
 def test_a_series_whose_event_expired_begins_anew(world):
     w = world(SeriesSink).start()
     w.record()

@@ -112,6 +112,7 @@ def node(name, **metadata):
     return {"metadata": {"name": name, **metadata}}
 
 
+@pytest.mark.requirement("RUNTIME-1")
 def test_the_first_list_takes_any_version_and_the_watch_goes_on_from_it(world):
     w = world()
     w.source.add(node("n1"))
@@ -134,6 +135,7 @@ def test_of_the_objects_of_a_list_only_what_will_be_kept_is_held(world, streamin
     assert "status" not in kept
 
 
+@pytest.mark.requirement("RUNTIME-3")
 def test_each_watch_asks_for_a_time_of_its_own_between_five_and_ten_minutes():
     source = FakeSource(CoreNode.resource)
     clock = FakeClock()
@@ -154,6 +156,7 @@ def test_each_watch_asks_for_a_time_of_its_own_between_five_and_ten_minutes():
     assert len(set(source.timeouts)) > 20
 
 
+@pytest.mark.requirement("RUNTIME-3")
 def test_a_watch_that_ends_by_itself_goes_on_from_the_last_event_without_a_list(world):
     w = world().start().watching()
     w.source.add(node("n1"))
@@ -165,6 +168,7 @@ def test_a_watch_that_ends_by_itself_goes_on_from_the_last_event_without_a_list(
     assert w.errors == []
 
 
+@pytest.mark.requirement("RUNTIME-5")
 def test_a_bookmark_moves_the_position_and_creates_no_object(world):
     w = world().start().watching()
     w.source.touch()
@@ -176,6 +180,7 @@ def test_a_bookmark_moves_the_position_and_creates_no_object(world):
     assert w.sink.objects == {}
 
 
+@pytest.mark.requirement("RUNTIME-6")
 def test_410_when_the_watch_is_opened_leads_to_a_list_at_the_last_version(world):
     w = world()
     w.start().watching()
@@ -196,6 +201,7 @@ def test_410_when_the_watch_is_opened_leads_to_a_list_at_the_last_version(world)
     assert set(w.sink.objects) == {"n1", "n2"}
 
 
+@pytest.mark.requirement("FAULT-22", "FIELD-68", "RUNTIME-6")
 def test_410_inside_the_stream_leads_to_a_list_at_the_last_version(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"kind": "Status", "code": 410, "reason": "Gone", "message": "too old"}))
@@ -204,6 +210,7 @@ def test_410_inside_the_stream_leads_to_a_list_at_the_last_version(world):
     assert w.source.lists == ["0", "10"]
 
 
+@pytest.mark.requirement("RUNTIME-6")
 def test_410_of_the_list_itself_leads_at_once_to_a_quorum_read(world):
     w = world().start().watching()
     w.source.list_errors.append(GoneError("too old", status=410))
@@ -216,6 +223,7 @@ def test_410_of_the_list_itself_leads_at_once_to_a_quorum_read(world):
     eventually(lambda: w.source.lists == ["0", "10", "", "10"])
 
 
+@pytest.mark.requirement("RUNTIME-7")
 def test_a_version_that_the_server_does_not_know_yet_leads_at_once_to_a_quorum_read(world):
     w = world()
     w.source.touch()
@@ -227,6 +235,7 @@ def test_a_version_that_the_server_does_not_know_yet_leads_at_once_to_a_quorum_r
     eventually(lambda: w.reflector.resource_version == "5")
 
 
+@pytest.mark.requirement("RUNTIME-7")
 def test_a_watch_from_the_future_leads_to_a_quorum_read(world):
     w = world()
     details = {"causes": [{"reason": "ResourceVersionTooLarge"}]}
@@ -237,6 +246,7 @@ def test_a_watch_from_the_future_leads_to_a_quorum_read(world):
     assert w.source.lists == ["0", ""]
 
 
+@pytest.mark.requirement("RUNTIME-5")
 def test_a_bookmark_behind_our_position_leads_to_a_quorum_read(world):
     w = world()
     w.source.add(node("n1"))
@@ -248,6 +258,7 @@ def test_a_bookmark_behind_our_position_leads_to_a_quorum_read(world):
     eventually(lambda: w.reflector.resource_version == "4")
 
 
+@pytest.mark.requirement("RUNTIME-4")
 def test_a_repeated_older_event_does_not_move_the_position_back(world):
     w = world().start().watching()
     first = w.source.add(node("n1"))
@@ -260,6 +271,7 @@ def test_a_repeated_older_event_does_not_move_the_position_back(world):
     eventually(lambda: w.source.watches == ["10", "13"])
 
 
+@pytest.mark.requirement("RUNTIME-8")
 def test_429_or_no_connection_when_opening_backs_off_and_does_not_list(world):
     w = world()
     w.source.watch_errors.extend([TooManyRequestsError("busy", status=429), TransportError("refused", sent=False)])
@@ -271,6 +283,7 @@ def test_429_or_no_connection_when_opening_backs_off_and_does_not_list(world):
     assert w.source.watches == ["10", "10", "10"]
 
 
+@pytest.mark.requirement("RUNTIME-8")
 def test_429_inside_the_stream_backs_off_and_does_not_list(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 429, "reason": "TooManyRequests"}))
@@ -279,6 +292,7 @@ def test_429_inside_the_stream_backs_off_and_does_not_list(world):
     assert len(w.source.lists) == 1
 
 
+@pytest.mark.requirement("FAULT-22", "RUNTIME-9")
 def test_500_inside_the_stream_lists_again(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
@@ -287,6 +301,7 @@ def test_500_inside_the_stream_lists_again(world):
     assert isinstance(w.errors[0], InternalServerError)
 
 
+@pytest.mark.requirement("RUNTIME-9")
 def test_500_inside_the_stream_may_be_retried_in_place_for_a_while(world):
     w = world(internal_error_retry=5.0).start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
@@ -295,6 +310,7 @@ def test_500_inside_the_stream_may_be_retried_in_place_for_a_while(world):
     assert len(w.source.lists) == 1
 
 
+@pytest.mark.requirement("FIELD-66", "RUNTIME-10")
 def test_a_connection_that_breaks_in_the_middle_is_watched_again_without_a_list(world):
     w = world().start().watching()
     w.source.add(node("n1"))
@@ -306,6 +322,7 @@ def test_a_connection_that_breaks_in_the_middle_is_watched_again_without_a_list(
     assert len(w.errors) == 1
 
 
+@pytest.mark.requirement("RUNTIME-17")
 def test_silence_beyond_the_limit_is_watched_again_from_the_last_version(world):
     w = world().start().watching()
     w.clock.step(75)
@@ -314,6 +331,7 @@ def test_silence_beyond_the_limit_is_watched_again_from_the_last_version(world):
     assert len(w.source.lists) == 1
 
 
+@pytest.mark.requirement("RUNTIME-11")
 def test_a_watch_that_ends_at_once_without_a_word_does_not_spin(world):
     w = world().start().watching()
     w.source.cut()
@@ -325,6 +343,7 @@ def test_a_watch_that_ends_at_once_without_a_word_does_not_spin(world):
     assert len(w.source.lists) == 3
 
 
+@pytest.mark.requirement("FIELD-71", "RUNTIME-12")
 @pytest.mark.parametrize("said", ["a bookmark", "an event that is known", "nonsense and a bookmark"])
 @pytest.mark.parametrize("end", [None, TransportError("reset")])
 def test_a_short_watch_pauses_whatever_it_said(world, said, end):
@@ -345,6 +364,7 @@ def test_a_short_watch_pauses_whatever_it_said(world, said, end):
     assert len(w.source.watches) == 9
 
 
+@pytest.mark.requirement("RUNTIME-12")
 def test_a_short_watch_that_told_something_new_pauses_too_but_briefly(world):
     w = world().start().watching()
     w.source.bookmark()
@@ -363,6 +383,7 @@ def test_a_short_watch_that_told_something_new_pauses_too_but_briefly(world):
     assert len(w.sink.objects) == 20
 
 
+@pytest.mark.requirement("RUNTIME-12")
 def test_a_streamed_list_whose_watch_ends_with_it_pauses_too(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -397,6 +418,7 @@ class Rushing(FakeClock):
         return self.stop.is_set()
 
 
+@pytest.mark.requirement("RUNTIME-13")
 def test_failing_lists_back_off_doubling_up_to_thirty_seconds(world):
     w = world()
     w.source.list_errors.extend(TransportError("away") for _ in range(8))
@@ -405,6 +427,7 @@ def test_failing_lists_back_off_doubling_up_to_thirty_seconds(world):
     w.watching()
 
 
+@pytest.mark.requirement("RUNTIME-13")
 def test_two_quiet_minutes_reset_the_back_off():
     clock = FakeClock()
     backoff = Backoff(clock, NoJitter())
@@ -413,11 +436,13 @@ def test_two_quiet_minutes_reset_the_back_off():
     assert backoff.delay() == pytest.approx(0.8)
 
 
+@pytest.mark.requirement("RUNTIME-13")
 def test_jitter_stretches_a_wait_by_up_to_its_own_length():
     backoff = Backoff(FakeClock(), random.Random(1))
     assert 0.8 <= backoff.delay() <= 1.6
 
 
+@pytest.mark.requirement("RUNTIME-14")
 def test_stop_during_a_back_off_ends_at_once(world):
     w = world()
     w.source.list_errors.append(TransportError("away"))
@@ -426,12 +451,14 @@ def test_stop_during_a_back_off_ends_at_once(world):
     w.end()
 
 
+@pytest.mark.requirement("RUNTIME-14")
 def test_stop_during_a_watch_ends_at_once(world):
     w = world().start().watching()
     w.end()
     assert w.source.open_watches == 0
 
 
+@pytest.mark.requirement("RUNTIME-14")
 def test_stop_during_a_list_ends_after_it_without_a_watch(world):
     w = world()
     entered, leave = threading.Event(), threading.Event()
@@ -451,6 +478,7 @@ def test_stop_during_a_list_ends_after_it_without_a_watch(world):
     assert w.source.watches == []
 
 
+@pytest.mark.requirement("RUNTIME-2")
 def test_a_long_list_comes_in_pages(world):
     w = world()
     for number in range(101):
@@ -461,6 +489,7 @@ def test_a_long_list_comes_in_pages(world):
     assert w.source.lists[1].startswith("continue:")
 
 
+@pytest.mark.requirement("RUNTIME-2")
 def test_a_continue_token_that_expired_leads_to_one_unpaged_list_at_the_same_version(world):
     w = world(page_size=2)
     for number in range(5):
@@ -480,6 +509,7 @@ def test_a_continue_token_that_expired_leads_to_one_unpaged_list_at_the_same_ver
     assert w.source.pages == [2, 0]
 
 
+@pytest.mark.requirement("RUNTIME-2")
 def test_a_list_at_a_concrete_version_is_not_paged_unless_the_first_one_was(world):
     w = world(page_size=2)
     w.source.add(node("n1"))
@@ -490,6 +520,7 @@ def test_a_list_at_a_concrete_version_is_not_paged_unless_the_first_one_was(worl
     assert w.source.pages == [2, 0]
 
 
+@pytest.mark.requirement("FAULT-22", "FIELD-69", "RUNTIME-15")
 @pytest.mark.parametrize(
     "event",
     [
@@ -511,6 +542,7 @@ def test_an_item_that_is_no_object_of_the_kind_is_skipped_and_the_stream_goes_on
     assert len(w.source.watches) == 1
 
 
+@pytest.mark.requirement("RUNTIME-4")
 def test_objects_that_a_watch_from_nowhere_makes_up_do_not_move_the_position(world):
     w = world()
     inner = w.source.list
@@ -528,6 +560,7 @@ def test_objects_that_a_watch_from_nowhere_makes_up_do_not_move_the_position(wor
     eventually(lambda: w.reflector.resource_version == "12")
 
 
+@pytest.mark.requirement("RUNTIME-16")
 def test_a_streaming_list_needs_no_list_and_goes_on_in_the_same_stream(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -540,6 +573,7 @@ def test_a_streaming_list_needs_no_list_and_goes_on_in_the_same_stream(world):
     assert len(w.source.watches) == 1
 
 
+@pytest.mark.requirement("RUNTIME-16")
 def test_a_streaming_list_that_breaks_falls_back_to_a_plain_list(world):
     w = world(streaming=True)
     w.source.add(node("n1"))
@@ -549,6 +583,7 @@ def test_a_streaming_list_that_breaks_falls_back_to_a_plain_list(world):
     assert set(w.sink.objects) == {"n1"}
 
 
+@pytest.mark.requirement("RUNTIME-16")
 def test_a_server_without_streaming_lists_is_asked_once(world):
     w = world(offered=True)
     w.start().watching()
@@ -560,6 +595,7 @@ def test_a_server_without_streaming_lists_is_asked_once(world):
     assert len(w.source.watches) == 3
 
 
+@pytest.mark.requirement("RUNTIME-17")
 def test_the_age_of_the_store_is_the_silence_of_the_server(world):
     w = world().start().watching()
     w.clock.step(40)
@@ -589,6 +625,7 @@ def test_a_bug_in_the_sink_is_an_error_and_not_the_end(world):
     assert set(w.sink.objects) == {"n1"}
 
 
+@pytest.mark.requirement("FIELD-6")
 def test_a_quiet_kind_is_no_fault_but_a_server_that_does_not_answer_then_is(world, monkeypatch):
     monkeypatch.setattr("homelab_autoscaler.runtime.cache.reflector._log", log := CapturingLogger())
     w = world().start()

@@ -3,6 +3,7 @@
 import random
 import threading
 
+import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
@@ -202,6 +203,8 @@ class HostileStreamingServer(HostileServer):
 
 OPTIONS = settings(max_examples=40, stateful_step_count=30, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 TestHostileServer = HostileServer.TestCase
+TestHostileServer.pytestmark = [pytest.mark.requirement("RUNTIME-18", "RUNTIME-20")]
 TestHostileServer.settings = OPTIONS
 TestHostileStreamingServer = HostileStreamingServer.TestCase
+TestHostileStreamingServer.pytestmark = [pytest.mark.requirement("RUNTIME-18")]
 TestHostileStreamingServer.settings = OPTIONS

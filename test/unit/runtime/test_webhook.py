@@ -90,6 +90,7 @@ def post(server, path, body):
             return error.code, error.read().decode()
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_a_review_reaches_its_handler_and_is_answered_under_its_uid(server):
     seen = []
 
@@ -113,6 +114,7 @@ def test_a_review_reaches_its_handler_and_is_answered_under_its_uid(server):
     assert request.decode_old(CoreNode).name == ""
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_a_denial_names_its_fields_to_people_and_to_programs(server):
     cause = FieldCause("spec.group", 'must be the name of a Group, such as "rack-1"')
     s = server(check=lambda request: deny("the node is invalid", cause, warnings=["old field"]))
@@ -128,6 +130,7 @@ def test_a_denial_names_its_fields_to_people_and_to_programs(server):
     ]
 
 
+@pytest.mark.requirement("FIELD-11")
 def test_the_log_says_of_a_denial_what_its_user_is_told(server, monkeypatch):
     logged = LogCapture()
     log = structlog.wrap_logger(None, [logged], structlog.BoundLogger)
@@ -163,12 +166,14 @@ def test_a_handler_that_cannot_judge_yet_leaves_the_decision_to_the_failure_poli
     assert s.metrics.registry.get_sample_value("controller_runtime_webhook_panics_total") == 0
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_warnings_come_with_an_allowed_request_too(server):
     s = server(check=lambda request: allow("mind the gap"))
     _, answer = post(s, "/check", review())
     assert answer["response"] == {"uid": "r1", "allowed": True, "warnings": ["mind the gap"]}
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_a_mutation_travels_as_an_encoded_json_patch(server):
     operations = [{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]
     s = server(change=lambda request: mutate(operations))
@@ -187,6 +192,7 @@ def test_an_object_that_cannot_be_read_is_denied_with_its_fields(server):
     assert "no object" in answer["response"]["status"]["message"]
 
 
+@pytest.mark.requirement("RUNTIME-93")
 def test_a_handler_with_a_bug_answers_500_and_is_counted(server):
     def broken(request):
         raise KeyError("bug")
@@ -242,6 +248,7 @@ def test_field_paths_read_like_those_of_kubernetes():
     assert field_path(("spec", "volumes", 0, "name")) == "spec.volumes[0].name"
 
 
+@pytest.mark.requirement("RUNTIME-92")
 def test_readiness_follows_the_server_and_its_certificate():
     clock = FakeClock()
     certificates = MountedCertificates.__new__(MountedCertificates)
@@ -283,6 +290,7 @@ def write_pair(directory, pair):
     (directory / "tls.crt").write_bytes(pair.certificate)
 
 
+@pytest.mark.requirement("RUNTIME-91")
 def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
     now = SystemClock().now()
     authority = make_authority("test", now, DAY)
@@ -304,6 +312,7 @@ def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
     thread.join(5)
 
 
+@pytest.mark.requirement("RUNTIME-91")
 def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
     now = SystemClock().now()
     authority = make_authority("test", now, DAY)
@@ -323,6 +332,7 @@ def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
     assert metrics.registry.get_sample_value("certwatcher_read_certificate_errors_total") == 2
 
 
+@pytest.mark.requirement("RUNTIME-92")
 def test_an_expired_certificate_is_not_ready(tmp_path):
     clock = FakeClock()
     authority = make_authority("test", clock.now(), DAY)
@@ -398,6 +408,7 @@ def managed():
     return api, clock, lambda: ManagedCertificates(api, clock, options)
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_made_certificates_are_stored_injected_and_served(managed, server):
     api, _, make = managed
     certificates = make()
@@ -410,6 +421,7 @@ def test_made_certificates_are_stored_injected_and_served(managed, server):
     assert api.writes == []
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_the_api_server_trusts_what_is_served(managed, server):
     api, clock, make = managed
     clock.set(SystemClock().now())
@@ -419,6 +431,7 @@ def test_the_api_server_trusts_what_is_served(managed, server):
     assert served_by(s.port, api.bundle()) == certificates.pair.certificate.decode().strip()
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_replicas_share_one_authority(managed):
     api, _, make = managed
     one, two = make(), make()
@@ -428,6 +441,7 @@ def test_replicas_share_one_authority(managed):
     assert api.writes.count(("Secret", "certs")) == 1
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_the_serving_certificate_is_renewed_after_two_thirds_of_its_life(managed):
     api, clock, make = managed
     certificates = make()
@@ -468,6 +482,7 @@ def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_be
     assert certificates.pair == mended
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(managed):
     api, clock, make = managed
     certificates = make()
@@ -482,6 +497,7 @@ def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(ma
     assert old not in api.bundle()
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_a_secret_that_somebody_broke_is_made_anew(managed):
     api, _, make = managed
     make().ensure()
@@ -501,6 +517,7 @@ def test_another_name_for_the_service_leads_to_another_certificate(managed):
     assert "other.ns.svc" in certificates.pair.names()
 
 
+@pytest.mark.requirement("RUNTIME-90")
 def test_a_bundle_that_was_wiped_comes_back(managed):
     api, clock, make = managed
     certificates = make()

@@ -35,6 +35,7 @@ def taken(queue):
     return keys
 
 
+@pytest.mark.requirement("RUNTIME-45")
 def test_a_key_added_twice_is_handed_out_once(clock):
     queue = WorkQueue(clock)
     queue.add("a")
@@ -42,6 +43,7 @@ def test_a_key_added_twice_is_handed_out_once(clock):
     assert taken(queue) == ["a"]
 
 
+@pytest.mark.requirement("RUNTIME-45")
 def test_any_number_of_adds_during_the_work_cause_one_more_turn_at_the_tail(clock):
     queue = WorkQueue(clock)
     queue.add("a")
@@ -54,6 +56,7 @@ def test_any_number_of_adds_during_the_work_cause_one_more_turn_at_the_tail(cloc
     assert taken(queue) == ["b", "a"]
 
 
+@pytest.mark.requirement("RUNTIME-48")
 def test_done_of_a_key_that_nobody_has_is_ignored(clock):
     queue = WorkQueue(clock)
     queue.done("stranger")
@@ -61,6 +64,7 @@ def test_done_of_a_key_that_nobody_has_is_ignored(clock):
     assert taken(queue) == ["a"]
 
 
+@pytest.mark.requirement("RUNTIME-47")
 def test_adds_after_the_shutdown_are_ignored_and_workers_finish_what_is_queued(clock):
     queue = WorkQueue(clock)
     queue.add("a")
@@ -71,6 +75,7 @@ def test_adds_after_the_shutdown_are_ignored_and_workers_finish_what_is_queued(c
         queue.get()
 
 
+@pytest.mark.requirement("RUNTIME-47")
 def test_a_drain_waits_for_the_key_that_a_worker_has(clock):
     queue = WorkQueue(clock)
     queue.add("a")
@@ -85,6 +90,7 @@ def test_a_drain_waits_for_the_key_that_a_worker_has(clock):
     assert drained.is_set()
 
 
+@pytest.mark.requirement("RUNTIME-47")
 def test_a_plain_shutdown_releases_a_drain_that_waits(clock):
     queue = WorkQueue(clock)
     queue.add("a")
@@ -97,6 +103,7 @@ def test_a_plain_shutdown_releases_a_drain_that_waits(clock):
     assert not thread.is_alive()
 
 
+@pytest.mark.requirement("RUNTIME-48")
 def test_the_queue_keeps_no_reference_to_done_keys(clock):
     class Key:
         pass
@@ -111,6 +118,7 @@ def test_the_queue_keeps_no_reference_to_done_keys(clock):
     assert seen() is None
 
 
+@pytest.mark.requirement("RUNTIME-49")
 def test_of_two_delays_the_earlier_counts(clock):
     queue = DelayingQueue(clock)
     queue.add_after("a", 10)
@@ -124,6 +132,7 @@ def test_of_two_delays_the_earlier_counts(clock):
     assert len(queue) == 0
 
 
+@pytest.mark.requirement("RUNTIME-50")
 def test_an_immediate_add_does_not_cancel_the_delayed_one(clock):
     queue = DelayingQueue(clock)
     queue.add_after("a", 5)
@@ -133,6 +142,7 @@ def test_an_immediate_add_does_not_cancel_the_delayed_one(clock):
     assert taken(queue) == ["a"]
 
 
+@pytest.mark.requirement("RUNTIME-49")
 def test_delayed_keys_come_in_the_order_of_their_times(clock):
     queue = DelayingQueue(clock)
     for key, seconds in (("c", 3), ("a", 1), ("b", 2), ("now", 0)):
@@ -155,6 +165,7 @@ def test_a_waiting_worker_gets_a_delayed_key_when_its_time_comes(clock):
     assert got == ["early"]
 
 
+@pytest.mark.requirement("RUNTIME-47")
 def test_the_shutdown_drops_what_still_waits(clock):
     queue = DelayingQueue(clock)
     queue.add_after("a", 5)
@@ -164,6 +175,7 @@ def test_the_shutdown_drops_what_still_waits(clock):
         queue.get()
 
 
+@pytest.mark.requirement("RUNTIME-51")
 def test_failures_of_a_key_double_its_wait_up_to_a_cap():
     limiter = ExponentialLimiter()
     waits = [limiter.when("a") for _ in range(60)]
@@ -173,11 +185,13 @@ def test_failures_of_a_key_double_its_wait_up_to_a_cap():
     assert limiter.retries("a") == 60
 
 
+@pytest.mark.requirement("RUNTIME-51")
 def test_thousands_of_failures_do_not_overflow():
     limiter = ExponentialLimiter()
     assert max(limiter.when("a") for _ in range(3000)) == 1000.0
 
 
+@pytest.mark.requirement("RUNTIME-51")
 def test_forgetting_resets_the_wait(clock):
     queue = RateLimitingQueue(clock, ExponentialLimiter(1.0, 8.0))
     queue.add_rate_limited("a")
@@ -189,6 +203,7 @@ def test_forgetting_resets_the_wait(clock):
     assert taken(queue) == ["a"]
 
 
+@pytest.mark.requirement("RUNTIME-52")
 def test_the_bucket_gives_a_burst_and_then_reserves_in_line(clock):
     limiter = BucketLimiter(clock)
     assert [limiter.when(n) for n in range(100)] == [0.0] * 100
@@ -197,6 +212,7 @@ def test_the_bucket_gives_a_burst_and_then_reserves_in_line(clock):
     assert limiter.when("z") == 0.0
 
 
+@pytest.mark.requirement("RUNTIME-52")
 def test_the_default_limiter_is_the_longer_of_both(clock):
     limiter = default_limiter(clock)
     assert limiter.when("a") == pytest.approx(0.005)
@@ -205,6 +221,7 @@ def test_the_default_limiter_is_the_longer_of_both(clock):
     assert limiter.when("b") == pytest.approx(0.1)
 
 
+@pytest.mark.requirement("RUNTIME-51")
 def test_a_poisoned_key_does_not_slow_the_others():
     limiter = MaxLimiter(ExponentialLimiter(1.0, 100.0), MaxWaitLimiter(ExponentialLimiter(), 0.02))
     for _ in range(10):
@@ -213,6 +230,7 @@ def test_a_poisoned_key_does_not_slow_the_others():
     assert limiter.retries("bad") == 10
 
 
+@pytest.mark.requirement("RUNTIME-52")
 def test_fast_tries_come_before_slow_ones():
     limiter = FastSlowLimiter(0.1, 10.0, 2)
     assert [limiter.when("a") for _ in range(4)] == [0.1, 0.1, 10.0, 10.0]

@@ -36,6 +36,7 @@ def owned_by(uid, *, controller=True):
     return {"ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": controller}]}
 
 
+@pytest.mark.requirement("SCHEDULE-44")
 @pytest.mark.parametrize(
     ("metadata", "ours"),
     [
@@ -79,6 +80,7 @@ def spec_in(version, drain=timedelta(minutes=2)):
     return machine_spec(version, bootstrap, chassis, "lab", Timeouts(drain))
 
 
+@pytest.mark.requirement("SCHEDULE-56")
 def test_a_machine_of_v1beta1():
     assert spec_in("v1beta1") == {
         "bootstrap": {
@@ -101,6 +103,7 @@ def test_a_machine_of_v1beta1():
     }
 
 
+@pytest.mark.requirement("SCHEDULE-56")
 def test_a_machine_of_v1beta2():
     assert spec_in("v1beta2") == {
         "bootstrap": {"configRef": {"apiGroup": "bootstrap.cluster.x-k8s.io", "kind": "KubeadmConfig", "name": "web"}},

@@ -21,11 +21,13 @@ def fail(retries, machine, now):
     return (retries.failed(machine, MachineReason.FOREIGN_OBJECT, "taken", now).again_at - now).total_seconds()
 
 
+@pytest.mark.requirement("SCHEDULE-57")
 def test_attempts_are_ten_seconds_apart_then_twice_as_much_each_time_up_to_five_minutes(clock):
     retries = Retries()
     assert [fail(retries, scheduled(), clock.now()) for _ in range(7)] == [10, 20, 40, 80, 160, 300, 300]
 
 
+@pytest.mark.requirement("SCHEDULE-57")
 def test_a_new_spec_another_object_and_a_success_are_tried_at_once(clock):
     retries, now = Retries(), clock.now()
     for _ in range(3):
@@ -78,6 +80,7 @@ class Server:
         return kind.from_json({"metadata": {"name": name, "namespace": namespace}})
 
 
+@pytest.mark.requirement("SCHEDULE-56")
 def test_a_plural_is_what_the_server_says_and_another_version_serves_where_the_asked_one_does_not(clock):
     kinds = Kinds(Server(v1beta2={"Chassis": "chassis"}, v1beta1={"Chassis": "chassis", "Old": "olden"}), clock)
     assert kinds.find(GROUP, "Chassis", "v1beta1").resource.api_version == f"{GROUP}/v1beta1"

@@ -313,6 +313,7 @@ NOT_TO_BE_MADE = {
 }
 
 
+@pytest.mark.requirement("SCHEDULE-40")
 @pytest.mark.parametrize("case", NOT_TO_BE_MADE)
 def test_what_no_machine_may_be_made_from_leaves_the_schedule_readable(case):
     said, field, value, fix = NOT_TO_BE_MADE[case]
@@ -342,6 +343,7 @@ def test_a_slot_needs_nothing_of_cluster_api():
     assert faults(of_slot, "office") == []
 
 
+@pytest.mark.requirement("SCHEDULE-41")
 def test_a_name_becomes_a_label_and_must_fit():
     assert faults(spec(), "a" * 63) == []
     (fault,) = faults(spec(), "a" * 64)

@@ -21,16 +21,19 @@ def steps(holds):
     return {row(facts).step for facts in UNASKED if holds(facts)}
 
 
+@pytest.mark.requirement("RECLAIM-22")
 def test_a_machine_whose_owner_asks_for_it_is_given_back_whatever_else_is_said():
     assert {row(facts).step for facts in POSSIBLE if facts.reclaim} == {Step.RECLAIM}
 
 
+@pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_combination_of_facts_has_a_row():
     assert len(EVERY) == 2 ** len(NAMES)
     for facts in EVERY:
         assert row(facts) in LAW
 
 
+@pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_row_is_reached():
     assert {row(facts).number for facts in POSSIBLE} == {entry.number for entry in LAW}
 
@@ -58,6 +61,7 @@ def test_a_machine_that_serves_in_an_open_window_is_never_sent_away():
     assert steps(lambda facts: facts.open and facts.child and not facts.going and not facts.held) == {Step.SERVE}
 
 
+@pytest.mark.requirement("SCHEDULE-12")
 def test_while_a_schedule_cannot_be_read_nothing_begins_or_ends_but_by_a_persons_word():
     unreadable = steps(
         lambda facts: facts.unreadable and facts.enabled and not facts.deleting and not facts.kill_switch

@@ -23,6 +23,7 @@ def machine(schedule, override=None, generation=1, **spec):
     return ScheduledMachine.model_validate({"metadata": metadata, "spec": spec})
 
 
+@pytest.mark.requirement("SCHEDULE-4")
 @pytest.mark.parametrize("number", range(60))
 def test_a_kept_reading_is_what_a_fresh_one_says(number):
     chance = random.Random(f"{schedules.SEED}/{number}")
@@ -78,6 +79,7 @@ def test_what_cannot_be_read_is_a_fault_and_no_window():
     assert found.blocking == 'spec.schedule.timezone: "Berlin" is no time zone: write "Europe/Berlin"'
 
 
+@pytest.mark.requirement("SCHEDULE-39")
 def test_a_duration_that_cannot_be_read_blocks_nothing():
     found = reading(machine(OFFICE, nodeDrainTimeout="soon"), NOON)
     assert found.open

@@ -17,10 +17,12 @@ def no_settings_in_the_environment(monkeypatch):
         monkeypatch.delenv(f"HOMELAB_AUTOSCALER_{name.upper()}", raising=False)
 
 
+@pytest.mark.requirement("CLAIM-109", "STATE-78")
 def test_the_boot_budget_is_twelve_minutes_ten():
     assert Settings().boot_budget == timedelta(minutes=12, seconds=10).total_seconds()
 
 
+@pytest.mark.requirement("CLAIM-110", "STATE-80")
 @pytest.mark.parametrize(
     ("max_node_provision_time", "timeout_seconds", "window"),
     [
@@ -39,6 +41,7 @@ def test_a_boot_window_is_the_longer_of_budget_and_claim_plus_the_slots_excess(
     assert Settings().boot_window(max_node_provision_time, timeout_seconds) == window
 
 
+@pytest.mark.requirement("CLAIM-85", "STATE-57")
 def test_an_operation_is_stuck_only_past_a_whole_boot_window_and_a_lock_window():
     settings = Settings()
     assert settings.stuck_threshold() == 1030.0
@@ -46,12 +49,14 @@ def test_an_operation_is_stuck_only_past_a_whole_boot_window_and_a_lock_window()
     assert Settings(stuck_floor=5000).stuck_threshold() == 5000.0
 
 
+@pytest.mark.requirement("CLAIM-111")
 def test_a_slots_own_timeout_lengthens_the_job_and_never_shortens_our_budget():
     assert Settings().job_timeout_of(None) == 300.0
     assert Settings().job_timeout_of(100) == 300.0
     assert Settings().job_timeout_of(450) == 450.0
 
 
+@pytest.mark.requirement("CLAIM-126")
 def test_scaling_divides_every_time_and_keeps_counts_and_fractions():
     plain, fast = Settings(), Settings().scaled(10)
     kept = {
@@ -125,6 +130,7 @@ def test_a_pool_adds_to_a_boot_only_what_it_allows_beyond_the_budget():
     assert settings.surplus(timedelta(minutes=25)) == 25 * 60 - settings.boot_budget
 
 
+@pytest.mark.requirement("CHANGE-5")
 def test_every_setting_is_read_somewhere():
     """A flag that changes nothing would be a promise that nobody keeps."""
     texts = [path.read_text() for path in Path(homelab_autoscaler.__file__).parent.rglob("*.py")]

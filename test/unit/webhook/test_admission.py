@@ -38,6 +38,7 @@ def causes(decision):
     return {cause.path: cause.message for cause in decision.causes}
 
 
+@pytest.mark.requirement("STATE-143")
 def test_a_second_live_claim_is_refused_and_the_message_names_slot_claim_and_phase(make):
     decision = claim_admission(make, make.claim("worker-01-7f4b9c", phase="booting"))(review(make.claim("second")))
     assert not decision.allowed
@@ -47,11 +48,13 @@ def test_a_second_live_claim_is_refused_and_the_message_names_slot_claim_and_pha
     )
 
 
+@pytest.mark.requirement("CLAIM-28")
 def test_an_ended_claim_frees_its_slot(make):
     ended = make.claim("old", phase="failed", reason="DeadlineExceeded", committed=True)
     assert claim_admission(make, ended)(review(make.claim("next"))).allowed
 
 
+@pytest.mark.requirement("CLAIM-29", "STATE-144")
 @pytest.mark.parametrize(("operation", "subresource"), [("DELETE", ""), ("UPDATE", "status"), ("UPDATE", "")])
 def test_deletes_status_writes_and_updates_are_never_refused(make, operation, subresource):
     admission = claim_admission(make, make.claim("other", phase="ready"), slot=False)
@@ -65,6 +68,7 @@ def test_a_claim_for_a_missing_slot_is_refused_by_name(make):
     assert causes(decision) == {"spec.slotRef": 'Not found: "worker-99" is no slot in namespace "lab"'}
 
 
+@pytest.mark.requirement("CLAIM-212")
 @pytest.mark.parametrize("call", ["Adopt", "Schedule"])
 def test_only_the_manager_claims_for_itself_and_for_schedules(make, call):
     claim = make.claim(call=call)
@@ -75,6 +79,7 @@ def test_only_the_manager_claims_for_itself_and_for_schedules(make, call):
     assert claim_admission(make)(review(make.claim(call="Manual"))).allowed
 
 
+@pytest.mark.requirement("CLAIM-120")
 def test_a_claim_without_a_deadline_is_allowed_with_a_warning(make):
     assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE]
     dated = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
@@ -101,6 +106,7 @@ def slot_admission(make, slots=(), claims=(), policy=None, *, group=True):
     )
 
 
+@pytest.mark.requirement("CLAIM-216")
 def test_two_slots_cannot_name_one_node(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
     decision = slot_admission(make, slots=[other])(review(make.slot()))
@@ -109,6 +115,7 @@ def test_two_slots_cannot_name_one_node(make):
     )
 
 
+@pytest.mark.requirement("CLAIM-216")
 def test_the_node_name_is_fixed_while_a_claim_is_live(make):
     renamed = make.slot(spec={"kubernetesNodeName": "node-new"})
     live = slot_admission(make, claims=[make.claim(phase="ready")])(review(renamed, "UPDATE", make.slot()))
@@ -117,6 +124,7 @@ def test_the_node_name_is_fixed_while_a_claim_is_live(make):
     assert ended.allowed
 
 
+@pytest.mark.requirement("RECLAIM-35")
 def test_a_slot_whose_owner_has_the_machine_keeps_its_node(make):
     judge = SlotAdmission(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
     renamed = make.slot(spec={"kubernetesNodeName": "another"})
@@ -150,6 +158,7 @@ POLICY = PodPolicy(
 )
 
 
+@pytest.mark.requirement("CLAIM-224")
 @pytest.mark.parametrize(
     ("pod", "path", "text"),
     [
@@ -240,12 +249,14 @@ def test_a_node_that_stays_while_its_machine_sleeps_is_a_warning(make):
     assert "use restart" in said
 
 
+@pytest.mark.requirement("RECLAIM-47")
 def test_a_machine_that_is_to_leave_its_cluster_needs_a_startup_that_rejoins_it(make):
     slot = make.slot(spec={"reclaimPodSpec": {"image": "local"}})
     (said,) = slot_admission(make)(review(slot)).warnings
     assert "rejoins a machine that is on" in said
 
 
+@pytest.mark.requirement("RECLAIM-3")
 def test_patterns_of_a_slot_follow_the_rules_of_a_schedules(make):
     slot = make.slot(spec={"killIfCommands": ["steam ", "sh"]})
     said = slot_admission(make)(review(slot))
@@ -271,6 +282,7 @@ def outside_hours(make, closed, **metadata):
     return admission(review(make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T12:00:00Z"}, **metadata)))
 
 
+@pytest.mark.requirement("SCHEDULE-21")
 def test_a_claim_outside_the_hours_of_its_slot_is_told_until_when_and_how_to_mean_it(make):
     closed = Closed('it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET', make.at(3600))
     decision = outside_hours(make, closed)
@@ -282,6 +294,7 @@ def test_a_claim_outside_the_hours_of_its_slot_is_told_until_when_and_how_to_mea
     assert not outside_hours(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "yes"}).allowed
 
 
+@pytest.mark.requirement("SCHEDULE-11")
 def test_a_kill_switch_is_passed_by_no_annotation(make):
     killed = Closed('the kill switch of schedule "office" is on', None, killed=True)
     decision = outside_hours(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})

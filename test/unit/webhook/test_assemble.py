@@ -55,6 +55,7 @@ def judges(manager, namespace=None):
     return handlers(manager, PodPolicy(), "manager", namespace, by_slot="s", by_node="n", by_group="g")
 
 
+@pytest.mark.requirement("CHANGE-13")
 def test_each_handler_is_asked_by_the_shipped_configuration_and_by_its_path():
     shipped = Path(__file__).parents[3] / "config" / "webhook"
     documents = [entry for path in shipped.glob("*.yaml") for entry in yaml.safe_load_all(path.read_text())]

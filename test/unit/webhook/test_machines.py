@@ -47,6 +47,7 @@ def review(make, body, old=None, *, user="alice", others=(), slot=True, subresou
     )
 
 
+@pytest.mark.requirement("SCHEDULE-29")
 @pytest.mark.parametrize(
     ("spec", "field", "value", "fix"),
     [
@@ -99,6 +100,7 @@ def test_what_cannot_be_used_is_refused_with_field_value_and_fix(make, spec, fie
     assert fix in cause.message
 
 
+@pytest.mark.requirement("SCHEDULE-40")
 def test_all_faults_are_told_at_once(make):
     decision = review(make, machine({**scheduled(timezone="x", daysOfWeek=["y"]), "nodeDrainTimeout": "z"}))
     assert [cause.path for cause in decision.causes] == [
@@ -114,6 +116,7 @@ def test_what_is_right_passes_without_a_word(make, spec):
     assert (decision.allowed, decision.warnings) == (True, ())
 
 
+@pytest.mark.requirement("SCHEDULE-29")
 def test_an_update_is_refused_only_for_what_it_brings_in(make):
     stored = machine(scheduled(timezone="berlin"))
     off = machine({**scheduled(timezone="berlin", enabled=False), "killSwitch": True})
@@ -131,6 +134,7 @@ def test_a_fault_that_moves_up_in_its_list_is_none_that_is_new(make):
     assert [cause.path for cause in twice.causes] == ["spec.schedule.daysOfWeek[1]"]
 
 
+@pytest.mark.requirement("SCHEDULE-42")
 def test_nobody_is_kept_from_letting_an_object_go(make):
     wrong, marked = machine(scheduled(timezone="x")), {"deletionTimestamp": "2026-03-04T09:00:00Z", "finalizers": ["a"]}
     assert review(make, machine(scheduled(timezone="x"), **marked), machine()).allowed
