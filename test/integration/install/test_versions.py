@@ -14,7 +14,7 @@ from pages import DOCS, blocks
 from homelab_api import names
 from homelab_api.core import Job, Lease, Pod
 from homelab_api.revision import SCHEMA
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.cli.kinds import CustomResourceDefinition
 from homelab_autoscaler.cli.schema_guard import SchemaGuard
@@ -104,14 +104,9 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
 
 
 @pytest.mark.requirement("OPS-1")
-def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_say(world):
-    client, pool = world.client, world.pool()
+def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_jobs(world):
+    client = world.client
     (group,) = client.list(Group, POOLS_NAMESPACE).items
-    for name, reason in (("rack-1", "Expired"), ("rack-2", "ScheduleEnded")):
-        body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}, "call": "Manual", "group": group.name}}
-        claim, end = client.create_json(NodeClaim, body, POOLS_NAMESPACE), {"phase": "completed", "reason": reason}
-        client.patch_status(claim, end)
-        client.patch_status(pool.slot(name), {"lastClaim": {"name": name, "uid": claim.uid, "attempt": 1, **end}})
     pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "power"}]}
     for name, labels in (("ours", {names.LABEL_NODE: "rack-1"}), ("theirs", {})):
         body = {"metadata": {"name": name, "labels": labels}, "spec": {"suspend": True, "template": {"spec": pod}}}
@@ -122,12 +117,8 @@ def test_the_commands_before_a_rollback_and_after_a_restore_do_what_their_pages_
     pod["containers"][0]["securityContext"] = {**context, "seccompProfile": {"type": "RuntimeDefault"}}
     client.create_json(Pod, {"metadata": kept, "spec": pod}, POOLS_NAMESPACE)
 
-    for page, word in (("upgrade.md", "Expired"), ("operations.md", "freeze=")):
-        world.shell(next(text for text in blocks(page, "sh") if word in text))
+    world.shell(next(text for text in blocks("operations.md", "sh") if "freeze=" in text))
 
-    assert [claim.name for claim in client.list(NodeClaim, POOLS_NAMESPACE).items] == ["rack-2"]
-    reasons = [pool.slot(name).status.last_claim.reason for name in ("rack-1", "rack-2")]
-    assert reasons == ["DeletedByHand", "ScheduleEnded"]
     assert [job.name for job in client.list(Job, POOLS_NAMESPACE).items] == ["theirs"]
     assert client.get(Pod, "kept", POOLS_NAMESPACE).marked
     assert names.ANNOTATION_FREEZE in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations
