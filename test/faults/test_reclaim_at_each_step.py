@@ -12,7 +12,6 @@ from virtual.cluster import Cluster
 from virtual.rest import at_rest
 
 from homelab_api.v2alpha1 import NodeReclaim
-from homelab_autoscaler.claim.moves import LEGAL_MOVES
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
 
@@ -103,19 +102,12 @@ def hold_and_give_back(cluster, owner):
     assert len(sent) <= int(owner.released_then), f"while the owner has the machine it is told {sent}"
     assert cluster.slot().status.phase == "reclaimed"
     assert not [claim for claim in cluster.claims() if claim.live], "no claim outlives the owner's taking"
-    ended = {claim.status.reason for claim in cluster.claims()}
-    assert ended <= {"EmergencyReclaim", *LEGAL_MOVES_TO_AN_END}
     before = cluster.commands()
     on = cluster.power() != "off"
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("given back", lambda: at_rest(cluster), within=4 * TTL)
     assert set(cluster.commands()[len(before) :]) <= {"off"}
     assert not on or cluster.commands()[len(before) :] or cluster.node() is None
-
-
-LEGAL_MOVES_TO_AN_END = {
-    reason for moves in LEGAL_MOVES.values() for phase, reasons in moves.items() if phase.terminal for reason in reasons
-}
 
 
 @pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")

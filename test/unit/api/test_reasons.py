@@ -57,9 +57,9 @@ def condition_reasons(tree):
 
 
 @pytest.mark.requirement("CHANGE-1", "CHANGE-3")
-@pytest.mark.parametrize("name", sorted({entry.value for words in VOCABULARIES for entry in words}))
-def test_every_reason_and_condition_has_a_page(name):
-    assert name in PAGES, f"write docs/reasons/{name}.md and run hack/generate_docs.py"
+def test_every_reason_and_condition_has_a_page():
+    missing = {entry.value for words in VOCABULARIES for entry in words} - PAGES.keys()
+    assert missing == set(), "write these pages in docs/reasons and run hack/generate_docs.py"
 
 
 @pytest.mark.requirement("CHANGE-4")
@@ -98,25 +98,21 @@ def test_every_word_of_a_schedule_is_said_somewhere(words):
 
 
 @pytest.mark.requirement("CHANGE-1")
-@pytest.mark.parametrize("reason", MachineReason)
-def test_every_reason_of_a_schedule_is_in_the_table_of_a_condition_or_an_event(reason):
-    in_tables = [kind for kind in MachineCondition if re.search(rf"^\|.*`{reason}`.*\|", PAGES[kind], re.MULTILINE)]
-    assert in_tables or "vent" in PAGES[reason].split("*")[1]
+def test_every_schedule_reason_is_in_a_condition_table_or_is_an_event():
+    tables = "\n".join(line for kind in MachineCondition for line in PAGES[kind].splitlines() if line.startswith("|"))
+    events = {reason for reason in MachineReason if "vent" in PAGES[reason].split("*")[1]}
+    assert [reason for reason in MachineReason if f"`{reason}`" not in tables and reason not in events] == []
 
 
-@pytest.mark.parametrize("name", sorted(PAGES.keys() - {"README"}))
-def test_a_page_says_what_it_means_and_what_to_do(name):
-    page = PAGES[name]
-    assert page.startswith(f"# {name}\n\n*")
-    meaning, what = (part.strip() for part in page.split("## Meaning")[1].split("## What to do"))
-    assert len(meaning) > 20
-    assert what
+def test_every_page_has_a_title_a_meaning_and_a_remedy():
+    layout = r"# {}\n\n\*.*## Meaning\s+\S.{{19,}}\S\s+## What to do\s+\S"
+    names = sorted(PAGES.keys() - {"README"})
+    assert [name for name in names if not re.match(layout.format(name), PAGES[name], re.DOTALL)] == []
 
 
-@pytest.mark.parametrize("name", sorted(PAGES))
-def test_links_between_pages_lead_somewhere(name):
-    for target in re.findall(r"\]\(([^)]+)\)", PAGES[name]):
-        assert (ROOT / "docs" / "reasons" / target).exists(), target
+def test_every_link_target_exists():
+    links = [(name, target) for name, page in PAGES.items() for target in re.findall(r"\]\(([^)]+)\)", page)]
+    assert [(name, target) for name, target in links if not (ROOT / "docs" / "reasons" / target).exists()] == []
 
 
 def test_the_index_lists_every_page():

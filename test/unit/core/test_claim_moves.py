@@ -1,47 +1,47 @@
+"""The phase transitions of a NodeClaim, compared with a table that is independent of the operator's own."""
+
+from contextlib import suppress
+from itertools import product
+
 import pytest
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.claim.moves import LEGAL_MOVES, IllegalMoveError, check_move
+from homelab_autoscaler.claim.moves import IllegalMoveError, check_move
 
-PENDING, BOOTING, READY, FAILED, COMPLETED = ClaimPhase
+# Each row has the source phases, the target phase and the reasons. No row starts from `failed` or `completed`.
+TRANSITIONS = [
+    ("pending", "booting", "StartupJobCreated"),
+    ("pending booting", "ready", "MachineReady MachineAdopted"),
+    ("pending booting", "failed", "DeadlineExceeded AttemptLimitExceeded StartupJobFailed StartupJobTimeout"),
+    ("pending booting", "failed", "ReadinessGateTimeout StuckTransition InvalidSlot"),
+    ("ready", "failed", "MachineGone"),
+    ("pending booting ready", "failed", "Superseded SlotDeleted EmergencyReclaim"),
+    ("pending booting ready", "completed", "NodeDeleted CancelledByDecreaseTargetSize DeletedByHand"),
+    ("pending booting ready", "completed", "ScheduleEnded Abandoned"),
+    # Additions to the specification, described in docs/reasons/.
+    ("pending booting", "failed", "SlotLocked"),
+    ("pending booting ready", "completed", "Expired"),
+]
 
 
-def legal(origin, to):
-    return to in LEGAL_MOVES[origin]
-
-
-@pytest.mark.requirement("CLAIM-21", "STATE-9", "STATE-60")
-@pytest.mark.parametrize("origin", ClaimPhase)
-@pytest.mark.parametrize("to", ClaimPhase)
-def test_only_the_moves_of_the_table_are_legal(origin, to):
+@pytest.mark.requirement("CLAIM-21", "CLAIM-78", "STATE-9", "STATE-60", "STATE-86")
+def test_exactly_the_specified_transitions_are_accepted():
     expected = {
-        PENDING: {BOOTING, READY, COMPLETED, FAILED},
-        BOOTING: {READY, COMPLETED, FAILED},
-        READY: {COMPLETED, FAILED},
-        FAILED: set(),
-        COMPLETED: set(),
+        (source, target, reason)
+        for sources, target, reasons in TRANSITIONS
+        for source, reason in product(sources.split(), reasons.split())
     }
-    assert legal(origin, to) is (to in expected[origin])
+    accepted = set()
+    for source, target, reason in product(ClaimPhase, ClaimPhase, Reason):
+        with suppress(IllegalMoveError):
+            check_move("c", source, target, reason)
+            accepted.add((source.value, target.value, reason.value))
+    assert accepted == expected
 
 
 @pytest.mark.requirement("CLAIM-78", "STATE-60")
-@pytest.mark.parametrize("origin", ClaimPhase)
-@pytest.mark.parametrize("to", ClaimPhase)
-@pytest.mark.parametrize("reason", Reason)
-def test_a_move_that_is_not_listed_raises_and_names_both_phases(origin, to, reason):
-    if reason in LEGAL_MOVES[origin].get(to, ()):
-        check_move("c", origin, to, reason)
-    else:
-        with pytest.raises(IllegalMoveError, match=f"c cannot move from {origin} to {to} with reason {reason}"):
-            check_move("c", origin, to, reason)
-
-
-@pytest.mark.requirement("STATE-86")
-def test_a_ready_machine_is_never_failed_by_a_boot_deadline():
-    assert Reason.DEADLINE_EXCEEDED not in LEGAL_MOVES[READY][FAILED]
-    assert Reason.ATTEMPT_LIMIT_EXCEEDED not in LEGAL_MOVES[READY][FAILED]
-
-
-def test_only_a_ready_machine_can_be_gone():
-    assert Reason.MACHINE_GONE in LEGAL_MOVES[READY][FAILED]
-    assert Reason.MACHINE_GONE not in LEGAL_MOVES[BOOTING][FAILED]
+def test_illegal_transition_error_names_claim_phases_and_reason():
+    with pytest.raises(
+        IllegalMoveError, match="worker-1 cannot move from ready to failed with reason DeadlineExceeded"
+    ):
+        check_move("worker-1", ClaimPhase.READY, ClaimPhase.FAILED, Reason.DEADLINE_EXCEEDED)

@@ -6,7 +6,19 @@ from transitions import MachineError
 from homelab_autoscaler.lifecycle.machine import _TABLE, EDGES, Event, NodeMachine
 from homelab_autoscaler.phase import MachineState
 
-TABLE = {(event, origin): to for event, origin, to in EDGES}
+SPECIFIED = {
+    ("StartNode", "shutdown", "startingup"),
+    ("ShutdownNode", "ready", "shuttingdown"),
+    ("JobCompleted", "startingup", "ready"),
+    ("JobCompleted", "shuttingdown", "shutdown"),
+    ("JobFailed", "startingup", "shutdown"),
+    ("JobFailed", "shuttingdown", "ready"),
+    ("JobTimeout", "startingup", "shutdown"),
+    ("JobTimeout", "shuttingdown", "ready"),
+    ("ForceCleanup", "startingup", "shutdown"),
+    ("ForceCleanup", "shuttingdown", "shutdown"),
+}
+TABLE = {(Event(event), MachineState(origin)): MachineState(to) for event, origin, to in SPECIFIED}
 
 
 @pytest.mark.requirement("CLAIM-74", "STATE-53")
@@ -25,19 +37,7 @@ def test_an_event_moves_along_its_edge_or_raises_and_does_nothing(event, origin)
 
 @pytest.mark.requirement("CLAIM-73", "STATE-52")
 def test_the_edges_are_those_of_state_management():
-    expected = {
-        ("StartNode", "shutdown", "startingup"),
-        ("ShutdownNode", "ready", "shuttingdown"),
-        ("JobCompleted", "startingup", "ready"),
-        ("JobCompleted", "shuttingdown", "shutdown"),
-        ("JobFailed", "startingup", "shutdown"),
-        ("JobFailed", "shuttingdown", "ready"),
-        ("JobTimeout", "startingup", "shutdown"),
-        ("JobTimeout", "shuttingdown", "ready"),
-        ("ForceCleanup", "startingup", "shutdown"),
-        ("ForceCleanup", "shuttingdown", "shutdown"),
-    }
-    assert {(event.value, origin.value, to.value) for event, origin, to in EDGES} == expected
+    assert {(event.value, origin.value, to.value) for event, origin, to in EDGES} == SPECIFIED
 
 
 @pytest.mark.requirement("CLAIM-75", "STATE-54")

@@ -125,19 +125,15 @@ def test_nobody_may_hand_out_rights_act_as_others_or_create_pods():
         assert not ("pods" in rule["resources"] and "create" in rule["verbs"]), name
 
 
-@pytest.mark.parametrize(
-    "right",
-    [*RIGHTS, *CLUSTER_API_RIGHTS, *AGENT_RIGHTS],
-    ids=lambda right: f"{right.scope} {right.resource} {right.verbs[0]}",
-)
-def test_a_right_for_named_objects_has_only_verbs_with_a_name_and_every_right_a_purpose(right):
-    assert right.why
-    assert list(right.verbs) == sorted(right.verbs)
-    if right.names:
-        # A list or watch has a name when its fieldSelector gives one: test_access shows it on any control plane.
-        assert not {"create", "deletecollection"} & set(right.verbs)
-    by_name = {"list", "watch"} & set(right.verbs) if right.names else set()
-    assert not by_name or (right.resource, right.names) in LISTED_BY_NAME, "say in LISTED_BY_NAME who lists so"
+def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
+    for right in (*RIGHTS, *CLUSTER_API_RIGHTS, *AGENT_RIGHTS):
+        assert right.why, right
+        assert list(right.verbs) == sorted(right.verbs), right
+        if right.names:
+            assert not {"create", "deletecollection"} & set(right.verbs), right
+            # A list or watch request has a resource name only if its fieldSelector gives one.
+            if {"list", "watch"} & set(right.verbs):
+                assert (right.resource, right.names) in LISTED_BY_NAME, "add the caller to LISTED_BY_NAME"
 
 
 def test_what_may_be_listed_by_name_alone_is_asked_for_so():
