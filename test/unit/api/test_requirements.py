@@ -22,11 +22,11 @@ def test_every_requirement_has_a_test_and_every_marker_has_a_requirement():
 
 
 def test_documentation_does_not_name_tests():
-    """A page may name only the tests that it defines itself and the files in examples/."""
+    """The exceptions are a tutorial's own tests, the files in examples/, and program output in `text` blocks."""
     examples = {path.stem for path in ROOT.glob("examples/**/test_*.py")}
     named = {}
     for page in [*ROOT.glob("*.md"), *ROOT.glob("[!.]*/README.md"), *ROOT.glob("docs/**/*.md")]:
-        text = page.read_text("utf-8")
+        text = re.sub(r"^```text$.*?^```$", "", page.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
         defined = set(re.findall(r"\b(?:def|class) (\w+)", text))
         if names := set(TEST_NAME.findall(text)) - defined - examples:
             named[str(page.relative_to(ROOT))] = sorted(names)

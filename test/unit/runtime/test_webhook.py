@@ -456,6 +456,7 @@ def test_the_serving_certificate_is_renewed_after_two_thirds_of_its_life(managed
     assert api.bundle() == bundle
 
 
+@pytest.mark.requirement("OPS-4")
 @pytest.mark.parametrize("days", [100, 4000])
 def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed, days):
     api, clock, make = managed
@@ -469,6 +470,7 @@ def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed
     x509.load_pem_x509_certificate(certificates.pair.certificate).verify_directly_issued_by(authority)
 
 
+@pytest.mark.requirement("OPS-4")
 def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(managed):
     _, clock, make = managed
     certificates = make()
