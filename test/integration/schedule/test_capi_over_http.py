@@ -13,6 +13,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime import Client, MergePatch, NotFoundError, SystemClock, load_config
+from homelab_autoscaler.schedule.backend import capi, capi_remove
 from homelab_autoscaler.settings import Settings
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox import resources
@@ -24,8 +25,8 @@ pytestmark = pytest.mark.timeout(240)
 @pytest.fixture(autouse=True)
 def quick_looks(monkeypatch):
     """No event tells of a Machine, and here the pause between two looks is true time."""
-    for module in ("capi", "capi_remove"):
-        monkeypatch.setattr(f"homelab_autoscaler.schedule.backend.{module}.POLL", timedelta(seconds=0.5))
+    for module in (capi, capi_remove):
+        monkeypatch.setattr(module, "POLL", timedelta(seconds=0.5))
 
 
 @pytest.fixture

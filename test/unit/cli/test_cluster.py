@@ -10,7 +10,7 @@ from structlog.testing import CapturingLogger
 from typer.testing import CliRunner
 
 from homelab_api.crd import DEFINITIONS
-from homelab_autoscaler.cli import manager, run_manager
+from homelab_autoscaler.cli import first_contact, manager, run_manager
 from homelab_autoscaler.cli.cluster import check_cluster
 from homelab_autoscaler.cli.failure import CommandError
 from homelab_autoscaler.runtime import ClientConfig
@@ -85,9 +85,11 @@ def test_in_its_pod_a_manager_waits_for_the_server_and_says_so(server, monkeypat
     monkeypatch.setattr(run_manager.ServerClock, "sleep", pause)
     monkeypatch.setattr(run_manager, "SchemaGuard", next_step)
     monkeypatch.setattr(run_manager, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
-    for changes_the_process in ("manager.configure_logs", "manager.return_large_blocks", "run_manager.stop_on_signals"):
-        monkeypatch.setattr(f"homelab_autoscaler.cli.{changes_the_process}", lambda *_: None)
-    monkeypatch.setattr("homelab_autoscaler.cli.first_contact.log", log := CapturingLogger())
+    # These three would change the test process itself.
+    monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
+    monkeypatch.setattr(manager, "return_large_blocks", lambda *_: None)
+    monkeypatch.setattr(run_manager, "stop_on_signals", lambda *_: None)
+    monkeypatch.setattr(first_contact, "log", log := CapturingLogger())
     ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address=", "--grpc-address="])
     assert bool(ended.exit_code) == bool(ends)
     assert ends in f"{ended.output}{ended.exception}"

@@ -13,11 +13,12 @@ from homelab_autoscaler.cli.app import COMMANDS, PLAIN, app
 
 
 def modules_with_an_app():
-    for path in Path(homelab_autoscaler.cli.__file__).parent.glob("*.py"):
+    package = Path(homelab_autoscaler.cli.__file__).parent
+    for path in package.rglob("*.py"):
         for node in ast.parse(path.read_text(encoding="utf-8")).body:
             match node:
                 case ast.Assign(targets=[ast.Name(id="app")]) if path.stem != "app":
-                    yield path.stem
+                    yield ".".join(path.relative_to(package).with_suffix("").parts)
 
 
 @pytest.mark.requirement("CHANGE-11")

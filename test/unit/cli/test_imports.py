@@ -1,55 +1,72 @@
-"""What a manager loads: an import that nobody needs is resident for as long as the process lives."""
+"""Long-running commands do not load libraries that they do not need, because loaded modules stay in memory."""
 
 import subprocess
 import sys
+import urllib.request
+from contextlib import suppress
 
 import pytest
+from lab.world import CRDS
 
-ABSENT = {
-    "aiohttp": "the embedded control plane's",
-    "grpc": "what clients of the provider use",
-    "homelab_autoscaler.cli.demo": "another command",
-    "homelab_simulation": "another command",
-    "kube_sandbox": "another command",
-    "jinja2": "no dependency",
-    "jsonschema_rs": "the embedded control plane's",
-    "kubernetes": "only once a configuration is read",
-    "pygments": "structlog would load it through rich",
-    "rich": "for help texts and screens",
-}
+from homelab_autoscaler.runtime.testing import eventually
+from kube_sandbox.ports import free_port
 
-
-@pytest.fixture(scope="module")
-def loaded():
-    code = "import sys, homelab_autoscaler.cli.app, homelab_autoscaler.cli.manager; print(*sys.modules)"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=True)
-    return set(done.stdout.split())
+# Runs the installed command, then prints the modules that it has loaded.
+COMMAND = [
+    sys.executable,
+    "-c",
+    (
+        "import sys; from importlib.metadata import entry_points;"
+        "(script,) = entry_points(group='console_scripts', name='homelab-autoscaler');"
+        "code = script.load()(); print(*sys.modules); sys.exit(code)"
+    ),
+]
 
 
-@pytest.mark.parametrize("name", ABSENT)
-def test_a_manager_starts_without(loaded, name):
-    assert {"grpclib", "structlog", "homelab_autoscaler.runtime"} <= loaded
-    assert sorted(module for module in loaded if module == name or module.startswith(f"{name}.")) == []
+@pytest.mark.timeout(240)
+def test_running_operator_loads_no_driver_library_simulator_or_generated_model(control_plane, namespace, tmp_path):
+    control_plane.install_crds(CRDS)
+    port, log = free_port(), tmp_path / "operator.log"
+    flags = [f"--kubeconfig={control_plane.kubeconfig}", f"--namespace={namespace}"]
+    flags += [f"--health-address=127.0.0.1:{port}", f"--grpc-address=127.0.0.1:{free_port()}"]
+    flags += ["--metrics-address=", "--page-address="]
+    with (
+        log.open("w") as stderr,
+        subprocess.Popen([*COMMAND, "manager", *flags], stdout=subprocess.PIPE, stderr=stderr, text=True) as operator,
+    ):
+
+        def is_ready():
+            assert operator.poll() is None, log.read_text()
+            with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=5):
+                return True
+            return False
+
+        try:
+            eventually(is_ready, real_timeout=120)
+            operator.terminate()
+            loaded = set(operator.communicate(timeout=60)[0].split())
+        finally:
+            operator.kill()
+    assert operator.returncode == 0, log.read_text()
+    assert "homelab_autoscaler.controllers" in loaded
+    drivers = {"asyncssh", "paho", "pyghmi", "pysnmp"}
+    simulators = {"homelab_simulation", "kube_sandbox"}
+    assert loaded & {*drivers, *simulators, "kubernetes.client.models.v1_pod", "pygments", "rich"} == set()
 
 
-def test_help_has_its_colours_all_the_same():
-    code = (
-        "import homelab_autoscaler.cli.logs, sys; assert 'rich' not in sys.modules; import rich.console;"
-        "print(rich.console.Console.__name__)"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=True)
-    assert done.stdout.strip() == "Console"
+def test_operator_help_is_formatted_with_rich():
+    """The logging setup hides rich from structlog. The help text must still be able to use it."""
+    result = subprocess.run([*COMMAND, "manager", "--help"], capture_output=True, text=True, timeout=60, check=True)
+    assert "rich.console" in result.stdout.split()
 
 
-def test_an_agent_loads_next_to_nothing():
-    code = (
-        "import sys; from homelab_autoscaler.cli.__main__ import main; main(['agent', '--match', 'x']);"
-        "import homelab_autoscaler.reclaim.agent.loop; print(*sys.modules)"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=True)
-    loaded = {name.partition(".")[0] for name in done.stdout.split()}
-    assert (
-        loaded & {"pydantic", "kubernetes", "typer", "click", "rich", "structlog", "urllib3", "yaml", "asyncio"}
-        == set()
-    )
-    assert "homelab_autoscaler.cli.app" not in done.stdout.split()
+def test_agent_startup_loads_no_large_library(tmp_path):
+    # The agent imports everything that it needs before it reads this file.
+    missing = tmp_path / "machine-id"
+    command = [*COMMAND, "agent", "--node-name=worker-1", f"--machine-id-path={missing}"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert str(missing) in result.stderr
+    loaded = set(result.stdout.split())
+    assert "ssl" in loaded, "the agent exited before it imported its API client"
+    large = {"asyncio", "click", "kubernetes", "pydantic", "rich", "structlog", "typer", "urllib3", "yaml"}
+    assert loaded & large == set()

@@ -1,0 +1,350 @@
+"""Static checks of how the operator's decision code reads and writes state.
+
+The status of a slot or a Group is an output. If a decision depended on it, a stale or forged status could leave a
+machine powered on. The rules apply to whole packages and count modules instead of naming them, so files can move.
+
+The scan sees `.status` only on names that contain slot, group, pool or machine, and it sees only literal keys.
+"""
+
+import ast
+from collections import defaultdict
+from importlib.resources import files
+
+import pytest
+
+DECISION_PACKAGES = ("phase", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+
+HISTORY = {
+    "recent_transitions",
+    "recent_activations",
+    "activations_total",
+    "activations_last24_h",
+    "previous_phase",
+}
+HISTORY_ON_THE_WIRE = {
+    "recentTransitions",
+    "recentActivations",
+    "activationsTotal",
+    "activationsLast24H",
+    "previousPhase",
+}
+
+READABLE_STATUS_FIELDS = {
+    "*": "the whole status is passed to the history writer",
+    "conditions": "conditions are merged before a write; READABLE_CONDITIONS limits lookups",
+    "energy": "the energy record is cumulative",
+    "get": "not a field: the status of a Cluster API Machine is a dictionary",
+    "last_claim": "the attempt count and the name of the next claim derive from it",
+    "manager_away": "time without an operator counts as unknown energy use",
+    "observed_generation": "shows whether the spec has changed",
+    **dict.fromkeys(
+        ("last_scheduled_time", "next_cleanup", "reclaim", "shutdown_started_at", "skip_until"),
+        "a ScheduledMachine stores timestamps that must survive a restart",
+    ),
+    **dict.fromkeys(
+        (
+            "applied_node_taints",
+            "bootstrap_ref",
+            "claim_ref",
+            "infrastructure_ref",
+            "machine_ref",
+            "node_ref",
+            "provider_id",
+        ),
+        "a ScheduledMachine records what was created for it",
+    ),
+}
+
+SINGLE_READER_STATUS_FIELDS = {
+    "activations_total": "only a slot that was never used can be adopted",
+    "phase": "the ScheduledMachine controller emits an event when its phase changes",
+    "power_state": "the status writer uses it for compare-and-set",
+    "target": "the Group controller writes it only when it changes",
+}
+
+READABLE_CONDITIONS = {
+    **dict.fromkeys(
+        (
+            "FROZEN",
+            "JOB_LOST",
+            "KUBELET_ALIVE",
+            "MACHINE_COMMITTED",
+            "NO_CAPACITY",
+            "NO_DEADLINE",
+            "POOL_SUSPECT",
+            "POWER",
+            "REFUSED",
+            "SHARED_PROVIDER_ID",
+            "kind",  # a loop variable in the claim status writer
+        ),
+        "the writer checks whether it has already reported the condition",
+    ),
+    "AUTOSCALER_CONNECTED": "a new leader keeps what the previous leader reported",
+    "INVALID_SLOT": "computed in the same reconcile, not read from the API server",
+    "LOCKED": "selects the reason of a claim that missed its deadline",
+    "MACHINE_OBSERVED_OFF": "stores when the kubelet heartbeat stopped",
+    "POWER_UNKNOWN": "used in messages only",
+}
+
+SINGLE_WRITER_FIELDS = (
+    "activationsTotal",
+    "attempt",
+    "drainTimeout",
+    "finishedAt",
+    "health",
+    "inheritedDebt",
+    "lastClaim",
+    "lastScaleAt",
+    "lastShutdownAttemptAt",
+    "managerAway",
+    "powerRequestedAt",
+    "powerState",
+    "previousPhase",
+    "providerID",
+    "readyAt",
+    "recentActivations",
+    "recentTransitions",
+    "shutdownAttempts",
+    "startedAt",
+    "suspend",
+    "target",
+    "unschedulable",
+)
+
+SINGLE_WRITER_CALLS = (
+    "create_json(Job)",
+    "patch(Job)",
+    "delete(CoreNode)",
+    "evict(pod)",
+    "patch_status(claim)",
+    "patch_status(group)",
+)
+
+
+@pytest.fixture(scope="module")
+def find():
+    """Return a function that runs a scan on all decision code and maps each result to the files that have it."""
+    trees = {
+        str(path): ast.parse(path.read_text("utf-8"))
+        for package in DECISION_PACKAGES
+        for path in files(f"homelab_autoscaler.{package}").rglob("*.py")
+        if path.parent.name != "testing"
+    }
+
+    def run(scan):
+        found = defaultdict(set)
+        for path, tree in trees.items():
+            for result in scan(tree):
+                found[result].add(path)
+        return found
+
+    return run
+
+
+def last_name(node):
+    """`slot` of `slot`, `scope.slot`, `self.slots[name]` and `slot_of(x)`."""
+    match node:
+        case ast.Name(id=name) | ast.Attribute(attr=name):
+            return name
+        case ast.Call(func=inner) | ast.Subscript(value=inner):
+            return last_name(inner)
+    return ""
+
+
+def history_touches(tree):
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(attr=name) | ast.keyword(arg=name) if name in HISTORY:
+                yield name
+            case ast.Constant(value=str(text)) if text in HISTORY_ON_THE_WIRE:
+                yield text
+            case ast.Attribute(attr="last_transition_time", value=ast.Attribute(attr="status")):
+                yield "last_transition_time"
+
+
+def report_touches(tree):
+    """Fields of a status that are touched, also by a name that a function gives to it; `*` is the status as a whole."""
+    parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Attribute) and node.attr == "status":
+            name = last_name(node.value).lower()
+            if any(word in name for word in ("slot", "group", "pool", "machine")):
+                match parents[node]:
+                    case ast.Attribute(attr=field):
+                        yield field
+                    case ast.Assign(targets=[ast.Name(id=alias)]) as named if function := function_of(named, parents):
+                        yield from touches_by_name(function, alias, parents)
+                    case _:
+                        yield "*"
+
+
+def function_of(node, parents):
+    while node in parents and not isinstance(node, ast.FunctionDef):
+        node = parents[node]
+    return node if isinstance(node, ast.FunctionDef) else None
+
+
+def touches_by_name(function, alias, parents):
+    for node in ast.walk(function):
+        if isinstance(node, ast.Name) and node.id == alias and isinstance(node.ctx, ast.Load):
+            yield parents[node].attr if isinstance(parents[node], ast.Attribute) else "*"
+
+
+def condition_reads(tree):
+    """Constants of conditions that are looked for: asked of an object, given to `holds`, or compared with a type."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Attribute(attr="condition"), args=[sought]):
+                yield from constants(sought)
+            case ast.Call(func=ast.Name(id="holds"), args=[_, sought]):
+                yield from constants(sought) if isinstance(sought, ast.Attribute) else [last_name(sought)]
+            case ast.Compare(comparators=[sought]):
+                yield from constants(sought)
+
+
+def constants(sought):
+    match sought:
+        case ast.Attribute(attr=name, value=ast.Name(id=kind)) if kind.endswith("Condition"):
+            yield name
+
+
+def written_keys(tree):
+    """Yield the keys of dictionary literals and of item assignments."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Dict(keys=keys):
+                yield from (key.value for key in keys if isinstance(key, ast.Constant))
+            case ast.Subscript(slice=ast.Constant(value=str(key)), ctx=ast.Store()):
+                yield key
+
+
+def method_calls(tree):
+    """Yield `method(first_argument)` for each method call whose first argument is a name."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Attribute(attr=method), args=[ast.Name(id=argument), *_]):
+                yield f"{method}({argument})"
+
+
+def claim_transitions(tree):
+    """Yield the target phase of each call that moves a claim."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Attribute(attr="move"), args=[_, ast.Attribute(attr=phase), *_]):
+                yield phase
+
+
+def system_clock_reads(tree):
+    """Yield each use of the system clock through `datetime` or `time`."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(value=owner, attr="now" | "utcnow" | "today") if last_name(owner) in {
+                "datetime",
+                "date",
+            }:
+                yield ast.unparse(node)
+            case ast.Attribute(value=ast.Name(id="time"), attr="time" | "time_ns"):
+                yield ast.unparse(node)
+
+
+@pytest.mark.requirement("CLAIM-208", "STATE-12")
+def test_decision_code_reads_only_allowed_status_fields(find):
+    found = find(report_touches)
+    assert found, "the scan found no status reads at all"
+    unexpected = {
+        field: paths
+        for field, paths in found.items()
+        if field not in READABLE_STATUS_FIELDS and (field not in SINGLE_READER_STATUS_FIELDS or len(paths) > 1)
+    }
+    assert unexpected == {}, "decisions must not depend on status: remove the read, or allow it here with a reason"
+
+
+@pytest.mark.requirement("CLAIM-208", "STATE-12")
+def test_decision_code_reads_only_allowed_conditions(find):
+    found = find(condition_reads)
+    assert found, "the scan found no condition reads at all"
+    unexpected = {name: paths for name, paths in found.items() if name not in READABLE_CONDITIONS}
+    assert unexpected == {}, "decisions must not depend on conditions: remove the read, or allow it here with a reason"
+
+
+@pytest.mark.requirement("CLAIM-190", "STATE-24")
+def test_only_one_module_accesses_the_slot_history(find):
+    found = find(history_touches)
+    paths = {path for field in found.keys() - SINGLE_READER_STATUS_FIELDS.keys() for path in found[field]}
+    assert len(paths) == 1, found
+
+
+@pytest.mark.requirement("CLAIM-19", "CLAIM-207", "STATE-8")
+@pytest.mark.parametrize(
+    ("scan", "writes"),
+    [
+        (written_keys, SINGLE_WRITER_FIELDS),
+        (method_calls, SINGLE_WRITER_CALLS),
+        (claim_transitions, ("BOOTING", "READY", "COMPLETED")),
+    ],
+    ids=["fields", "api-calls", "claim-phases"],
+)
+def test_each_write_is_made_by_exactly_one_module(find, scan, writes):
+    found = find(scan)
+    assert {write: found[write] for write in writes if len(found[write]) != 1} == {}
+
+
+@pytest.mark.requirement("CLAIM-55", "STATE-3")
+def test_decision_code_does_not_read_the_system_clock(find):
+    # The reclaim agent runs on the machine itself and has no other clock.
+    found = find(system_clock_reads)
+    paths = {path for users in found.values() for path in users if "/reclaim/agent/" not in path}
+    assert paths == set(), "use the injected clock, which follows the API server's time"
+
+
+def test_scan_detects_system_clock_reads():
+    code = "datetime.now(UTC); datetime.date.today(); time.time(); self._clock.now(); event.time"
+    assert sorted(system_clock_reads(ast.parse(code))) == ["datetime.date.today", "datetime.now", "time.time"]
+
+
+@pytest.mark.requirement("STATE-24")
+@pytest.mark.parametrize(
+    ("code", "seen"),
+    [
+        ("slot.status.recent_transitions.append(row)", ["recent_transitions"]),
+        ("fields['previousPhase'] = 'off'", ["previousPhase"]),
+        ("SlotStatus(activations_total=1)", ["activations_total"]),
+        ("if slot.status.last_transition_time < now: pass", ["last_transition_time"]),
+        ("if condition.last_transition_time < now: pass", []),
+    ],
+)
+def test_a_touch_of_the_history_is_seen(code, seen):
+    assert list(history_touches(ast.parse(code))) == seen
+
+
+@pytest.mark.requirement("STATE-13")
+@pytest.mark.parametrize(
+    ("code", "seen"),
+    [
+        ("if scope.slot.status.phase == 'off': start()", ["phase"]),
+        ("status = self.slots.get(name).status", []),
+        ("status = self.slot(name).status", ["*"]),
+        ("if group.status.health: pass", ["health"]),
+        ("def f(machine):\n status = machine.status\n return status.phase", ["phase"]),
+        ("def f(machine):\n status = machine.status\n return g(status)", ["*"]),
+        ("if claim.status.phase: pass", []),
+        ("if job.status.active: pass", []),
+    ],
+)
+def test_a_read_of_a_report_is_seen(code, seen):
+    assert list(report_touches(ast.parse(code))) == seen
+
+
+@pytest.mark.requirement("STATE-13")
+@pytest.mark.parametrize(
+    ("code", "seen"),
+    [
+        ("if claim.condition(ClaimCondition.READY) or node.condition('Ready'): pass", ["READY"]),
+        ("if holds(claim, ClaimCondition.NEEDS_HUMAN): pass", ["NEEDS_HUMAN"]),
+        ("[kind for kind in KINDS if holds(claim, kind)]", ["kind"]),
+        ("next(entry for entry in conditions if entry.type == SlotCondition.EXHAUSTED)", ["EXHAUSTED"]),
+        ("changes.append(condition(SlotCondition.USABLE, True, 'NodeUsable'))", []),
+    ],
+)
+def test_a_read_of_a_condition_is_seen(code, seen):
+    assert list(condition_reads(ast.parse(code))) == seen
