@@ -81,9 +81,9 @@ def test_no_machine_is_left_where_none_may_be():
     assert closed <= REMOVES
 
 
-@pytest.mark.parametrize("entry", LAW, ids=lambda entry: f"row {entry.number}")
-def test_a_row_says_what_it_is_what_is_done_and_what_is_reported(entry):
-    assert entry.title.endswith(".")
-    assert entry.runs
-    assert set(entry.phases) <= set(MachinePhase)
-    assert entry.when.keys() <= {*NAMES, "open", "due"}
+def test_every_row_has_a_title_an_action_and_known_phases_and_inputs():
+    for entry in LAW:
+        assert entry.title.endswith("."), entry
+        assert entry.runs, entry
+        assert set(entry.phases) <= set(MachinePhase), entry
+        assert entry.when.keys() <= {*NAMES, "open", "due"}, entry
