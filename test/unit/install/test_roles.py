@@ -76,6 +76,7 @@ def container():
     return found
 
 
+@pytest.mark.requirement("CHANGE-14")
 def test_the_committed_roles_are_what_the_inventory_says():
     assert load("generate_rbac").differing() == [], "run hack/generate_rbac.py and commit what it writes"
 
@@ -99,6 +100,7 @@ def shipped_rules():
     return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
 
 
+@pytest.mark.requirement("FAULT-134")
 def test_no_role_has_a_wildcard():
     for name, rule in shipped_rules():
         assert "*" not in json.dumps(rule), name
@@ -110,6 +112,7 @@ def test_only_the_groups_that_are_providers_alone_are_granted_whole_and_by_their
     assert whole == [["bootstrap.cluster.x-k8s.io"], ["infrastructure.cluster.x-k8s.io"]]
 
 
+@pytest.mark.requirement("FIELD-186")
 def test_secrets_are_never_listed_or_watched_and_are_read_by_name_alone():
     about = [rule for _, rule in shipped_rules() if "secrets" in rule["resources"]]
     assert {verb for rule in about for verb in rule["verbs"]} == {"create", "get", "patch"}
@@ -122,19 +125,15 @@ def test_nobody_may_hand_out_rights_act_as_others_or_create_pods():
         assert not ("pods" in rule["resources"] and "create" in rule["verbs"]), name
 
 
-@pytest.mark.parametrize(
-    "right",
-    [*RIGHTS, *CLUSTER_API_RIGHTS, *AGENT_RIGHTS],
-    ids=lambda right: f"{right.scope} {right.resource} {right.verbs[0]}",
-)
-def test_a_right_for_named_objects_has_only_verbs_with_a_name_and_every_right_a_purpose(right):
-    assert right.why
-    assert list(right.verbs) == sorted(right.verbs)
-    if right.names:
-        # A list or watch has a name when its fieldSelector gives one: test_access shows it on any control plane.
-        assert not {"create", "deletecollection"} & set(right.verbs)
-    by_name = {"list", "watch"} & set(right.verbs) if right.names else set()
-    assert not by_name or (right.resource, right.names) in LISTED_BY_NAME, "say in LISTED_BY_NAME who lists so"
+def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
+    for right in (*RIGHTS, *CLUSTER_API_RIGHTS, *AGENT_RIGHTS):
+        assert right.why, right
+        assert list(right.verbs) == sorted(right.verbs), right
+        if right.names:
+            assert not {"create", "deletecollection"} & set(right.verbs), right
+            # A list or watch request has a resource name only if its fieldSelector gives one.
+            if {"list", "watch"} & set(right.verbs):
+                assert (right.resource, right.names) in LISTED_BY_NAME, "add the caller to LISTED_BY_NAME"
 
 
 def test_what_may_be_listed_by_name_alone_is_asked_for_so():
@@ -218,6 +217,7 @@ def test_names_in_the_install_are_the_names_in_the_code():
     assert defaults["webhook_configuration"] == assemble.CONFIGURATION == WEBHOOK_CONFIGURATION
 
 
+@pytest.mark.requirement("FIELD-133")
 def test_admission_is_asked_about_our_kinds_alone_never_for_deletes_and_statuses_and_never_stops_anybody():
     configuration = named("ValidatingWebhookConfiguration", MANAGER, "webhook")
     for webhook in configuration["webhooks"]:
@@ -235,6 +235,7 @@ def test_the_default_install_declares_no_pool():
     assert not kinds & {"Group", "Node", "NodeClaim"}
 
 
+@pytest.mark.requirement("FAULT-124", "FIELD-7")
 def test_nobody_reaches_lifecycle_jobs_and_they_reach_no_credentials_of_the_place_they_run_in():
     policy = named("NetworkPolicy", "homelab-autoscaler-jobs", "pool")["spec"]
     assert policy["podSelector"] == {}
@@ -246,6 +247,7 @@ def test_nobody_reaches_lifecycle_jobs_and_they_reach_no_credentials_of_the_plac
     assert all(link_local[block["cidr"]] in block["except"] for block in blocks)
 
 
+@pytest.mark.requirement("FAULT-125")
 def test_the_provider_is_reached_by_the_autoscaler_alone():
     policy = named("NetworkPolicy", MANAGER, "network-policy")["spec"]
     chosen = deployment()["spec"]["selector"]["matchLabels"]
@@ -270,6 +272,7 @@ def test_everybody_with_a_role_of_ours_sees_every_kind_of_ours(role):
     assert seen == OUR_KINDS
 
 
+@pytest.mark.requirement("FAULT-128")
 def test_only_the_manager_and_admins_write_statuses_slots_and_their_locks():
     writing = {"create", "update", "patch", "delete"}
     slots = {"nodes", "nodes/status", "nodeclaims/status", "groups/status", "nodereclaims/status"}
