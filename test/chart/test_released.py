@@ -75,12 +75,14 @@ def older_chart(folder):
     crds = "\n---\n".join(map(json.dumps, older_definitions()))
     (chart / "templates/generated/crd.yaml").write_text("{{ if .Values.crds.enabled }}\n" + crds + "\n{{ end }}")
     said = {"appVersion": "0.0.1", "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA - 1)}}
-    (chart / "Chart.yaml").write_text(json.dumps(yaml.safe_load((chart / "Chart.yaml").read_text()) | said))
+    (chart / "Chart.yaml").write_text(
+        json.dumps(yaml.load((chart / "Chart.yaml").read_text(), yaml.CSafeLoader) | said)
+    )
     return chart
 
 
 def test_a_release_switches_a_machine_goes_back_and_leaves_only_when_nothing_needs_it(helm, world, tmp_path):
-    values = yaml.safe_load(blocks("chart.md", "yaml")[0]) | world.values()
+    values = yaml.load(blocks("chart.md", "yaml")[0], yaml.CSafeLoader) | world.values()
     values["clusterAutoscaler"]["nodeSelector"] = {"runs": "nowhere"}
     pool = world.pool()
     with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OWN, qps=200) as releases:

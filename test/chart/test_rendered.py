@@ -25,7 +25,9 @@ OPTIONS = {
 }
 """Folder of config/ to its values, as the page tells people."""
 EVERYTHING = [value for values in OPTIONS.values() for value in values]
-PARTS = [entry[3:] for entry in yaml.safe_load((CONFIG / "default/kustomization.yaml").read_text())["resources"]]
+PARTS = [
+    entry[3:] for entry in yaml.load((CONFIG / "default/kustomization.yaml").read_text(), yaml.CSafeLoader)["resources"]
+]
 
 
 def objects(*texts):
@@ -120,7 +122,7 @@ def test_every_value_changes_something_and_leaves_yaml(texts):
     schema = json.loads((CHART / "values.schema.json").read_text())
     base = [*EVERYTHING, "highAvailability.enabled=false", "crds.enabled=true"]
     before = texts(*base)
-    for path, part, default in leaves(schema, yaml.safe_load((CHART / "values.yaml").read_text())):
+    for path, part, default in leaves(schema, yaml.load((CHART / "values.yaml").read_text(), yaml.CSafeLoader)):
         if f"{path}=true" in EVERYTHING or path == "crds.enabled":
             continue
         change = f"={not default}" if isinstance(default, bool) else another(path, part)

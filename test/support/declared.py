@@ -38,7 +38,7 @@ VALUES: dict[str, Any] = {
 def fields(kind: str) -> tuple[Path, ...]:
     """Paths below `spec` of a kind of ours: objects as well as what is in them; lists as a whole."""
     for file in sorted(CRDS.glob("*.yaml")):
-        for body in yaml.safe_load_all(file.read_text("utf-8")):
+        for body in yaml.load_all(file.read_text("utf-8"), yaml.CSafeLoader):
             if body["spec"]["names"]["kind"] == kind:
                 schema = body["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
                 return tuple(_paths(schema["properties"]["spec"], ()))

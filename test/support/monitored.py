@@ -7,7 +7,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 DASHBOARD = json.loads((ROOT / "config/components/grafana/homelab-autoscaler.json").read_text())
-RULE_FILE = yaml.safe_load((ROOT / "config/prometheus/rules.yaml").read_text())["spec"]
+RULE_FILE = yaml.load((ROOT / "config/prometheus/rules.yaml").read_text(), yaml.CSafeLoader)["spec"]
 ALERTS = {
     rule["alert"].removeprefix("HomelabAutoscaler"): rule for group in RULE_FILE["groups"] for rule in group["rules"]
 }

@@ -54,12 +54,20 @@ def field_descriptions(model: type[BaseModel]) -> dict[str, str]:
     for base in reversed(model.__mro__):
         if base is object or not issubclass(base, BaseModel) or base.__module__.startswith("pydantic"):
             continue
-        body = ast.parse(textwrap.dedent(inspect.getsource(base))).body[0]
-        assert isinstance(body, ast.ClassDef)
-        for statement, following in zip(body.body, body.body[1:], strict=False):
-            match statement, following:
-                case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
-                    found[name] = inspect.cleandoc(text)
+        found |= _own_field_descriptions(base)
+    return found
+
+
+@cache
+def _own_field_descriptions(model: type[BaseModel]) -> dict[str, str]:
+    """Read the field docstrings from one class's source. Cached because all models share their base classes."""
+    found: dict[str, str] = {}
+    body = ast.parse(textwrap.dedent(inspect.getsource(model))).body[0]
+    assert isinstance(body, ast.ClassDef)
+    for statement, following in zip(body.body, body.body[1:], strict=False):
+        match statement, following:
+            case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
+                found[name] = inspect.cleandoc(text)
     return found
 
 

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _REDISCOVER: Final = 30.0
+_REDISCOVER_AT_MOST: Final = 3600.0
 _UNKNOWN_KIND: Final = 5.0
 _SYNC_SECONDS: Final = 5.0
 _IGNORED: Final = frozenset({"events", "events.events.k8s.io"})
@@ -56,12 +57,15 @@ class GarbageCollector(Controller[str]):
 
     async def background(self) -> None:
         """Watch every kind that can be listed, watched and deleted, also those that come later."""
+        delay = _REDISCOVER
         try:
             while True:
+                # Discovery can lag behind a CRD change, so it is repeated. The backoff keeps simulated hours cheap.
+                delay = _REDISCOVER if self._rediscover.is_set() else min(4 * delay, _REDISCOVER_AT_MOST)
                 self._rediscover.clear()
                 await self._discover()
                 with contextlib.suppress(TimeoutError):
-                    timer = asyncio.ensure_future(self.clock.sleep(_REDISCOVER))
+                    timer = asyncio.ensure_future(self.clock.sleep(delay))
                     wake = asyncio.ensure_future(self._rediscover.wait())
                     try:
                         await asyncio.wait({timer, wake}, return_when=asyncio.FIRST_COMPLETED)

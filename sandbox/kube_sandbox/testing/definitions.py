@@ -38,7 +38,7 @@ def install_definitions(client: SyncClient, *paths: Path | str) -> None:
 def _definitions(path: Path) -> Iterator[JsonObject]:
     files = sorted([*path.glob("*.yaml"), *path.glob("*.yml")]) if path.is_dir() else [path]
     for file in files:
-        for body in yaml.safe_load_all(file.read_text(encoding="utf-8")):
+        for body in yaml.load_all(file.read_bytes(), yaml.CSafeLoader):
             if body and body.get("kind") == resources.CRDS.kind:
                 yield body
 

@@ -56,8 +56,8 @@ def test_each_component_builds_upon_the_default_install(component, tmp_path):
     config = os.path.relpath(ROOT / "config", tmp_path)
     content = {"resources": [f"{config}/default"], "components": [f"{config}/{component}"]}
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
-    built = list(yaml.safe_load_all(kubectl("kustomize", str(tmp_path)).stdout))
-    plain = list(yaml.safe_load_all(kubectl("kustomize", DEFAULT).stdout))
+    built = list(yaml.load_all(kubectl("kustomize", str(tmp_path)).stdout, yaml.CSafeLoader))
+    plain = list(yaml.load_all(kubectl("kustomize", DEFAULT).stdout, yaml.CSafeLoader))
     only_patches = component in {"components/guaranteed", "components/notify"}
     assert len(built) == len(plain) if only_patches else len(built) > len(plain)
     assert built != plain

@@ -336,7 +336,9 @@ def test_a_misspelt_field_is_named(api, place):
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.yaml")), ids=lambda path: path.stem)
 def test_the_samples_are_admitted_without_a_field_that_nobody_knows(api, home, path):
     kinds = {kind.resource.kind: kind for kind in KINDS.values()}
-    documents = [one for one in yaml.safe_load_all(path.read_text(encoding="utf-8")) if one["kind"] in kinds]
+    documents = [
+        one for one in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader) if one["kind"] in kinds
+    ]
     for document in documents:
         created = api.create(home(kinds[document["kind"]]), document, dryRun="All", fieldValidation="Strict")
         assert created["spec"].items() >= {k: v for k, v in document["spec"].items() if not isinstance(v, dict)}.items()

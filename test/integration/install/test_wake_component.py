@@ -22,7 +22,7 @@ def overlay(tmp_path_factory):
     }
     (folder / "kustomization.yaml").write_text(yaml.safe_dump(said))
     printed = kubectl("kustomize", str(folder)).stdout
-    return {(body["kind"], body["metadata"]["name"]): body for body in yaml.safe_load_all(printed)}
+    return {(body["kind"], body["metadata"]["name"]): body for body in yaml.load_all(printed, yaml.CSafeLoader)}
 
 
 def test_it_brings_what_the_command_prints(overlay):
@@ -37,6 +37,6 @@ def test_the_manager_is_told_and_its_image_is_found_where_the_policy_looks(overl
 
 
 def test_without_it_the_namespace_is_as_it_was():
-    printed = yaml.safe_load_all(kubectl("kustomize", str(ROOT / "config" / "default")).stdout)
+    printed = yaml.load_all(kubectl("kustomize", str(ROOT / "config" / "default")).stdout, yaml.CSafeLoader)
     (pools,) = [body for body in printed if (body["kind"], body["metadata"]["name"]) == ("Namespace", POOLS_NAMESPACE)]
     assert pools["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"

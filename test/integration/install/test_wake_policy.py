@@ -112,8 +112,16 @@ def installed(control_plane, send):
     # Applied, not created: a worker that comes back to this module finds the namespaces of its first visit.
     own = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OWN}}
     manager = {**deployment(), "apiVersion": "apps/v1", "kind": "Deployment"}
-    kubectl("apply", "-n", OWN, "-f", "-", kubeconfig=kubeconfig, stdin=yaml.safe_dump_all([own, manager]))
-    kubectl("apply", "-f", "-", kubeconfig=kubeconfig, stdin=yaml.safe_dump_all(objects))
+    kubectl(
+        "apply",
+        "-n",
+        OWN,
+        "-f",
+        "-",
+        kubeconfig=kubeconfig,
+        stdin=yaml.dump_all([own, manager], Dumper=yaml.CSafeDumper),
+    )
+    kubectl("apply", "-f", "-", kubeconfig=kubeconfig, stdin=yaml.dump_all(objects, Dumper=yaml.CSafeDumper))
     in_force = {
         PODS: lambda: creates(send, PERSON, changed(PLAIN, "spec/hostPID", True)),
         WAKE_IMAGE: lambda: creates(send, CONTROLLER, changed(pod(), f"{CONTAINER}/image", "busybox")),

@@ -70,7 +70,7 @@ def kubectl(*arguments: str, kubeconfig: str = "", stdin: str | None = None, che
 
 def manifests(folder: str = "config/default") -> list[dict]:
     """The objects of a kustomization."""
-    return [body for body in yaml.safe_load_all(kubectl("kustomize", str(ROOT / folder)).stdout) if body]
+    return [body for body in yaml.load_all(kubectl("kustomize", str(ROOT / folder)).stdout, yaml.CSafeLoader) if body]
 
 
 @dataclass(frozen=True)
@@ -145,7 +145,7 @@ class InstalledWorld(World):
             elif body["kind"] == "ValidatingWebhookConfiguration":
                 for webhook in body["webhooks"]:
                     webhook["clientConfig"]["service"]["port"] = self.webhook_port
-        kubectl("apply", "-f", "-", kubeconfig=self.kubeconfig, stdin=yaml.safe_dump_all(objects))
+        kubectl("apply", "-f", "-", kubeconfig=self.kubeconfig, stdin=yaml.dump_all(objects, Dumper=yaml.CSafeDumper))
 
     def shell(self, script: str, folder: Path = ROOT, *, program: str = "sh", **variables: str) -> str:
         """What commands of the administrator print; all have to succeed."""

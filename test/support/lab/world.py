@@ -118,7 +118,7 @@ class World:
         self.kubeconfig = str(self._cluster.write_kubeconfig(self._folder / "kubeconfig"))
         self.client = Client(load_config(self.kubeconfig), SystemClock())
         for path in sorted(CRDS.glob("*.yaml")):
-            for body in yaml.safe_load_all(path.read_text(encoding="utf-8")):
+            for body in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader):
                 self.client.create_json(Definition, body, None)
         self._record()
         return self

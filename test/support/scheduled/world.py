@@ -121,7 +121,7 @@ class CapiWorld:
         self._run(self.plane.start())
         self.admin = self.plane.server.local()
         self.client = Client(ClientConfig(host="http://virtual"), self.clock, transport=self._wire(ADMIN))
-        at_once(self.admin.create(resources.path(resources.CRDS), yaml.safe_load(CRD.read_text("utf-8"))))
+        at_once(self.admin.create(resources.path(resources.CRDS), yaml.load(CRD.read_bytes(), yaml.CSafeLoader)))
         self.create(resources.NAMESPACES, {"metadata": {"name": NAMESPACE}})
         self.create(self.capi.kinds.cluster, cluster_for(self.capi.kinds))
         return self

@@ -34,9 +34,9 @@ from homelab_autoscaler.settings import Settings
 from homelab_simulation.machines.room import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox import resources
-from kube_sandbox.apiserver import ApiServerOptions
+from kube_sandbox.apiserver import ApiServer, ApiServerOptions
 from kube_sandbox.apiserver.request import ADMIN, ApiRequest, User
-from kube_sandbox.apiserver.store.objects import Key
+from kube_sandbox.apiserver.store.objects import Change, Key, Stored
 from kube_sandbox.client import STRATEGIC_PATCH
 from kube_sandbox.clock import ManualSandboxClock
 from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions
@@ -54,11 +54,20 @@ if TYPE_CHECKING:
 NAMESPACE = "lab"
 START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
 _OPERATOR = User("system:serviceaccount:homelab:manager", ("system:authenticated",))
+_CRD_COLLECTION = "apiextensions.k8s.io/customresourcedefinitions"
+_LEASE_COLLECTION = "coordination.k8s.io/leases"
+_HOST_TIMINGS = KubeletTimings(ready_after=0.0, lease_renew=30.0, status_check=300.0)
+"""The node that runs the Jobs never fails, so it sends just enough heartbeats to stay Ready."""
 
 
 @cache
-def _definitions() -> list[JsonObject]:
-    return [body for file in sorted(CRDS.glob("*.yaml")) for body in yaml.load_all(file.read_bytes(), yaml.CSafeLoader)]
+def _stored_crds() -> list[Stored]:
+    """Return our CRDs as an API server stores them. Validating them takes longer than many tests, so it runs once."""
+    server = ApiServer(ManualSandboxClock(START))
+    for file in sorted(CRDS.glob("*.yaml")):
+        for body in yaml.load_all(file.read_bytes(), yaml.CSafeLoader):
+            at_once(server.local().create(resources.path(resources.CRDS), body))
+    return server.store.collection(_CRD_COLLECTION).items()
 
 
 class VirtualClock:
@@ -170,8 +179,8 @@ class Cluster:
     def __enter__(self) -> Self:
         self._run(self.plane.start())
         self.client = self._client(ADMIN, self.clock)
-        for body in _definitions():
-            at_once(self.plane.server.local().create(resources.path(resources.CRDS), body))
+        for crd in _stored_crds():
+            self.plane.server.store.put(_CRD_COLLECTION, crd.key, crd.load())
         self._admin("create", resources.NAMESPACES, {"metadata": {"name": NAMESPACE}})
         self.scripts = ScriptRuntime(self.time, self.room)
         host = NodeSpec(
@@ -179,10 +188,10 @@ class Cluster:
             labels={"node-role.kubernetes.io/control-plane": ""},
             taints=({"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"},),
         )
-        timings = KubeletTimings(ready_after=0.0)
-        self._kubelet = Kubelet(self.plane.server.local("system:node:host"), self.time, host, self.scripts, timings)
+        client = self.plane.server.local("system:node:host")
+        self._kubelet = Kubelet(client, self.time, host, self.scripts, _HOST_TIMINGS)
         self.spawn(self._kubelet.run())
-        self.plane.server.store.listeners.append(lambda _: self._changed and self._changed.set())
+        self.plane.server.store.listeners.append(self._wake_operator)
         self.group()
         self.run(1)
         return self
@@ -201,20 +210,25 @@ class Cluster:
         self._loop.close()
         assert kind is not None or not bugs, bugs
 
+    def _wake_operator(self, change: Change) -> None:
+        # Most changes are kubelet heartbeats, which the operator does not watch.
+        if self.operator is not None and (change.collection != _LEASE_COLLECTION or self.operator.has_work):
+            self._changed.set()
+
     def _client(self, user: User, clock: Any) -> Client:
         wire = Wire(self.plane.server.handle, user, self.time, clock)
         if user is _OPERATOR:
             wire.instead = self._answer_instead
         return Client(ClientConfig(host="http://virtual"), clock, transport=wire)  # type: ignore[arg-type]
 
-    def start(self, vacant_since: datetime | None = None, program: Callable[..., Operator] = Operator) -> Operator:
+    def start(self, vacant_since: datetime | None = None) -> Operator:
         """Begin a life of the operator, with empty caches; `vacant_since` is what a Lease would tell it."""
         assert self.operator is None, "one at a time"
         self._lives += 1
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
         leadership = Leadership(f"manager-{self._lives}", self._lives, self.time.now(), vacant_since)
-        self.operator = program(
+        self.operator = Operator(
             self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.said
         )
         self._changed = asyncio.Event()

@@ -174,6 +174,7 @@ class Operator:
         self.passes: dict[str, int] = {}
         self.bugs: list[str] = []
         self._store = store
+        self._skipped_held = False
         self._seen: dict[type[KubeObject], int] = {}
         self._queue: dict[tuple[str, Request], None] = {}
         self._timers: dict[tuple[str, Request], float] = {}
@@ -208,6 +209,11 @@ class Operator:
         now = self.clock.monotonic()
         return None if not self._timers else max(0.0, min(self._timers.values()) - now)
 
+    @property
+    def has_work(self) -> bool:
+        """Whether requests are queued, or the last turn left events of a held kind unread."""
+        return bool(self._queue) or self._skipped_held
+
     def before_turn(self) -> None:
         """Take in what there is, without any pass."""
         self._listen()
@@ -227,6 +233,7 @@ class Operator:
         return min(due)[1] if due else None
 
     def _listen(self) -> None:
+        self._skipped_held = bool(self.held)
         for kind in WATCHED:
             if kind in self.held or self._seen.get(kind) == self._store.revision:
                 continue

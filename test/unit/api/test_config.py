@@ -19,7 +19,7 @@ CONFIG = Path(__file__).resolve().parents[3] / "config"
 
 
 def documents(path):
-    return list(yaml.safe_load_all((CONFIG / path).read_text(encoding="utf-8")))
+    return list(yaml.load_all((CONFIG / path).read_text(encoding="utf-8"), yaml.CSafeLoader))
 
 
 def samples(kind):

@@ -110,7 +110,8 @@ def test_the_generator_notices_a_file_that_was_edited_by_hand(tmp_path, monkeypa
 def test_the_generated_yaml_says_what_the_definitions_say():
     texts = load("generate_crds").rendered()
     assert [
-        yaml.safe_load(texts[f"{crd['spec']['group']}_{crd['spec']['names']['plural']}.yaml"]) for crd in definitions()
+        yaml.load(texts[f"{crd['spec']['group']}_{crd['spec']['names']['plural']}.yaml"], yaml.CSafeLoader)
+        for crd in definitions()
     ] == definitions()
 
 

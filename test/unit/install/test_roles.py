@@ -59,7 +59,7 @@ def load(name):
 def objects(*folders):
     """Every object of the files in these folders of config/."""
     paths = [path for folder in folders for path in sorted((CONFIG / folder).glob("*.yaml"))]
-    bodies = [body for path in paths for body in yaml.safe_load_all(path.read_text(encoding="utf-8"))]
+    bodies = [body for path in paths for body in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader)]
     return [body for body in bodies if body["kind"] not in {"Kustomization", "Component"}]
 
 

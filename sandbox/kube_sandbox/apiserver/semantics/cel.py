@@ -7,6 +7,7 @@ refused when the CRD is created, or reported as an evaluation error.
 
 from __future__ import annotations
 
+import pickle
 import re
 import sys
 from dataclasses import dataclass
@@ -104,6 +105,12 @@ def run(expression: str, variables: JsonObject) -> Any:
     return evaluate(expression, variables)
 
 
+@lru_cache(maxsize=1024)
+def _is_true(expression: str, variables: bytes) -> bool:
+    """Evaluate a rule with pickled variables. Cached because each status write checks the unchanged spec again."""
+    return run(expression, pickle.loads(variables)) is True  # noqa: S301 - pickled by the caller
+
+
 @dataclass(frozen=True, slots=True)
 class Rule:
     """One validation rule.
@@ -152,13 +159,13 @@ class Rule:
             variables = {"self": typed(value, shape, self.rule)}
             if self.transition:
                 variables["oldSelf"] = typed(old, shape, self.rule)
-            passed = run(self.rule, variables)
+            passed = _is_true(self.rule, pickle.dumps(variables))
         except CelError as error:
             return [self._cause(value, path, f"{error}", shown=True)]
         except (RuntimeError, ValueError, TypeError, KeyError, OverflowError) as error:
             text = str(error) if isinstance(error, _FloatForIntegerError) else f"{error}".strip("'")
             return [self._cause(value, path, f"{text} evaluating rule: {self.message or self.rule}", shown=True)]
-        if passed is True:
+        if passed:
             return []
         return [self._cause(value, path, self._text(variables))]
 

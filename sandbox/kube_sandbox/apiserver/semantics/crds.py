@@ -6,7 +6,10 @@ when the answer to a create has been sent, the resource is served.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING
+
+import orjson
 
 from kube_sandbox.apiserver.presentation.jsonpath import find
 from kube_sandbox.apiserver.presentation.tables import columns_of_crd
@@ -186,10 +189,8 @@ def custom_resource(spec: JsonObject, version: JsonObject, storage: JsonObject, 
     scale = subresources.get("scale")
     if scale:
         found["scale"] = Subresource("scale", "Scale", _STATUS_VERBS, "autoscaling", "v1")
-    schema = Schema(
-        (version.get("schema") or {}).get("openAPIV3Schema") or {"type": "object"},
-        replicas_path=scale["specReplicasPath"] if scale else None,
-    )
+    openapi = (version.get("schema") or {}).get("openAPIV3Schema") or {"type": "object"}
+    schema = _compile(orjson.dumps(openapi), scale["specReplicasPath"] if scale else None)
     api_version, stored_version = f"{group}/{version['name']}", f"{group}/{storage['name']}"
     single = len([item for item in spec["versions"] if item.get("served")]) == 1 and api_version == stored_version
     return Resource(
@@ -217,6 +218,12 @@ def custom_resource(spec: JsonObject, version: JsonObject, storage: JsonObject, 
         deprecation=_deprecation(spec, version, storage),
         scale=scale,
     )
+
+
+@lru_cache(maxsize=32)
+def _compile(openapi: bytes, replicas_path: str | None) -> Schema:
+    """Compile a schema once per process: a test suite installs the same CRDs in hundreds of servers."""
+    return Schema(orjson.loads(openapi), replicas_path=replicas_path)
 
 
 def _deprecation(spec: JsonObject, version: JsonObject, storage: JsonObject) -> str:
