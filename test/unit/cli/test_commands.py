@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from typer.testing import CliRunner
 
 import homelab_autoscaler.cli
@@ -12,13 +13,15 @@ from homelab_autoscaler.cli.app import COMMANDS, PLAIN, app
 
 
 def modules_with_an_app():
-    for path in Path(homelab_autoscaler.cli.__file__).parent.glob("*.py"):
+    package = Path(homelab_autoscaler.cli.__file__).parent
+    for path in package.rglob("*.py"):
         for node in ast.parse(path.read_text(encoding="utf-8")).body:
             match node:
                 case ast.Assign(targets=[ast.Name(id="app")]) if path.stem != "app":
-                    yield path.stem
+                    yield ".".join(path.relative_to(package).with_suffix("").parts)
 
 
+@pytest.mark.requirement("CHANGE-11")
 def test_every_module_with_a_command_is_one_of_the_commands():
     assert sorted(entry.module for entry in COMMANDS.values()) == sorted(modules_with_an_app())
 
