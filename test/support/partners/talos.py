@@ -65,6 +65,8 @@ class _TlsProxy(socketserver.ThreadingTCPServer):
             socket.create_connection(self._backend, _TIMEOUT) as backend,
         ):
             peers = {client: backend, backend: client}
+            for peer in peers:
+                peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while readable := select.select(list(peers), [], [], _TIMEOUT)[0]:
                 data = readable[0].recv(65536)
                 if not data:
