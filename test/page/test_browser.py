@@ -1,14 +1,13 @@
 """The page in Chromium. With SCREENSHOTS naming a folder, the pictures of the documentation are written there."""
 
 import contextlib
+import importlib
 import os
 import re
 import shutil
 from pathlib import Path
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import expect, sync_playwright
 from shown import HOSTILE, MACHINES, ZONE, opened, page_of
 
 from kube_sandbox.testing.waiting import eventually
@@ -24,12 +23,22 @@ HIDE = """hidden => {
 }"""
 
 
+def playwright_api():
+    """Import Playwright on first use. Only `make test-page` installs it, but every test run collects this file."""
+    return importlib.import_module("playwright.sync_api")
+
+
+def expect(*arguments):
+    return playwright_api().expect(*arguments)
+
+
 @pytest.fixture(scope="module")
 def chromium():
     path = shutil.which("chromium")
     assert path, "these tests need Chromium: `make test-page` installs it"
-    expect.set_options(timeout=60_000)
-    with sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
+    api = playwright_api()
+    api.expect.set_options(timeout=60_000)
+    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
         yield browser
 
 
@@ -69,7 +78,7 @@ def test_it_fits_and_can_be_read_in_both_themes_from_a_phone_to_a_wall(window, o
         grounds.add(page.evaluate("getComputedStyle(document.body).backgroundColor"))
         letters[width] = page.evaluate("parseFloat(getComputedStyle(document.body).fontSize)")
         if width < 2560:
-            judged = Axe().run(page)
+            judged = importlib.import_module("axe_playwright_python.sync_playwright").Axe().run(page)
             assert judged.violations_count == 0, judged.generate_report()
         if (folder := os.environ.get("SCREENSHOTS")) and width == 1360 and (name, theme) in PICTURES:
             page.screenshot(path=Path(folder, PICTURES[name, theme]), full_page=True)
