@@ -19,7 +19,7 @@ UV = $(PYTHON) hack/run_uv.py $(VENV)
 INSTALL_LOCKED = $(UV) pip install --quiet --no-deps --require-hashes
 INSTALL_PROJECT := $(BIN)/uv pip install --quiet --offline --no-deps --no-sources --no-build-isolation \
 	-e . -e sandbox -e simulation
-TEST_LOCKS := demo runtime test docs kubectl
+TEST_LOCKS := installer demo runtime test docs kubectl
 
 # Prerequisites for targets that run the project's commands, and for targets that run tests.
 PROJECT_ENV := $(INSTALLED)-project
@@ -113,9 +113,9 @@ IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(PLATFORM:%=--platform=%) $(BASE:%=--build
 image: ## Build the container image (IMAGE=name:tag PLATFORM=linux/arm64)
 	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS)
 
-# Each file is constrained by the files before it, which keeps their versions consistent. Renovate repeats the command
-# in the header of each file, and only accepts options in the form --name=value.
-COMPILE = $(UV) pip compile --quiet --universal --python-version=3.11 --generate-hashes --no-strip-extras $(ARGS)
+# Each file is constrained by the files before it, so that all of them can be installed into one environment.
+COMPILE = $(UV) pip compile --quiet --universal --python-version=3.11 --generate-hashes --no-strip-extras \
+	--custom-compile-command="make lock" $(ARGS)
 
 .PHONY: lock
 lock: $(INSTALLED)-installer ## Update requirements/*.lock from pyproject.toml (ARGS=--upgrade for newer versions)

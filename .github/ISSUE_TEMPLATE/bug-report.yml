@@ -1,0 +1,44 @@
+name: Bug report
+description: Report behavior that differs from the documentation.
+labels: [bug]
+body:
+  - type: markdown
+    attributes:
+      value: Issues are public. Remove passwords, tokens and private addresses from everything that you paste.
+  - type: textarea
+    id: problem
+    attributes:
+      label: What happened, and what did you expect?
+    validations:
+      required: true
+  - type: textarea
+    id: steps
+    attributes:
+      label: Steps to reproduce
+      description: Include your manifests. If `make demo` or the sandbox also shows the problem, describe how.
+    validations:
+      required: true
+  - type: input
+    id: version
+    attributes:
+      label: Operator version
+      description: The output of `homelab-autoscaler version`, or the Git commit.
+    validations:
+      required: true
+  - type: textarea
+    id: environment
+    attributes:
+      label: Environment
+      value: |
+        - Kubernetes version and distribution:
+        - Installed with (Helm or Kustomize):
+        - Cluster Autoscaler version:
+        - Power driver and hardware:
+  - type: textarea
+    id: diagnostics
+    attributes:
+      label: Diagnostics
+      description: >-
+        The output of `homelab-autoscaler doctor` and `homelab-autoscaler explain <machine>`, and the operator's log
+        from the time of the problem.
+      render: text

@@ -1,0 +1,42 @@
+"""The Makefile and the GitHub workflows agree with the rest of the repository."""
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+from lab.interposer import Fault
+
+ROOT = Path(__file__).parents[3]
+WORKFLOWS = ROOT / ".github" / "workflows"
+
+
+def run(*command):
+    # Flags and variables of an enclosing make would change the result.
+    variables = {name: value for name, value in os.environ.items() if name not in {"MAKEFLAGS", "ARGS"}}
+    return subprocess.check_output(command, cwd=ROOT, env=variables, text=True, timeout=60)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "locks"),
+    [(["demo"], {"demo"}), (["demo", "ARGS=--reclaim --keep"], {"demo", "kubectl"}), (["docs"], {"docs"})],
+    ids=["demo", "demo-keep", "docs"],
+)
+def test_target_installs_only_its_own_lock_files(arguments, locks, tmp_path):
+    commands = run("make", "--dry-run", f"VENV={tmp_path}", *arguments)
+    assert set(re.findall(r"--require-hashes .*-r requirements/(\w+)\.lock", commands)) == locks
+
+
+def test_workflows_and_hooks_call_only_documented_targets():
+    text = "".join(path.read_text("utf-8") for path in (*WORKFLOWS.iterdir(), ROOT / ".pre-commit-config.yaml"))
+    commands = re.findall(r"(?:run|entry): make ([a-z0-9 -]+)", text)
+    targets = {word for command in commands for word in command.split() if not word.startswith("-")}
+    assert targets
+    assert targets <= set(re.findall(r"^  (\S+)", run("make", "help"), re.MULTILINE))
+
+
+def test_nightly_fault_campaign_has_a_job_for_every_fault():
+    jobs = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text("utf-8"))["jobs"]
+    assert set(jobs["faults"]["strategy"]["matrix"]["fault"]) == {fault.name for fault in Fault}
