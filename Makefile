@@ -44,11 +44,11 @@ $(PROJECT_ENV): $(INSTALLED)-demo pyproject.toml sandbox/pyproject.toml simulati
 	@$(INSTALL_PROJECT) --python $(BIN)/python
 	@touch $@
 
-# Parallel test workers would all compile the same modules, so compile them once here. The demo imports few modules
-# and starts sooner without this step.
+# The demo starts sooner if Python compiles modules on first import. For tests, compile in advance: otherwise the suites
+# that use sudo would leave root-owned files in the environment. A failure here only costs time, so it is ignored.
 $(TEST_ENV): $(TEST_LOCKS:%=$(INSTALLED)-%) | $(PROJECT_ENV)
 	@echo "Compiling bytecode in $(VENV)" >&2
-	@$(INSTALL_LOCKED) --python $(BIN)/python --compile-bytecode $(TEST_LOCKS:%=-r requirements/%.lock)
+	@$(BIN)/python -m compileall -qq -j 0 $(VENV)/lib || true
 	@touch $@
 
 # Programs from Debian and conda-forge. flock prevents parallel targets from running a package manager twice at once.
