@@ -63,6 +63,9 @@ CONDA := flock --close $(VENV)/conda.lock micromamba create -q -y -c conda-forge
 demo: $(PROJECT_ENV) $(if $(filter --keep,$(ARGS)),$(INSTALLED)-kubectl) ## Run the operator with simulated machines (ARGS=--keep leaves it running)
 	@$(BIN)/homelab-autoscaler demo $(ARGS)
 
+.PHONY: cli
+cli: $(PROJECT_ENV) $(INSTALLED)-runtime $(INSTALLED)-kubectl ## Install the homelab-autoscaler command and kubectl into .venv/bin
+
 .PHONY: setup
 setup: $(TEST_ENV) $(addprefix $(INSTALLED)-,lint browser chart workflows) ## Install the Python packages of all targets into .venv
 
