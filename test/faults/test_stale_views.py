@@ -135,7 +135,8 @@ def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
     proxy = scene.watched_manager()
     claim = scene.pool.claim(scene.machine)
     scene.pool.until("the power-on was sent", lambda: any(job.succeeded for job in scene.pool.jobs()))
-    opening = proxy.hold(steps.reads("nodes"), count=None)
+    # The Job monitor may still read the node that ran the Job's pod.
+    opening = proxy.hold(lambda asked: steps.reads("nodes")(asked) and asked.name == scene.node, count=None)
     opening.wait()
     with proxy.frozen(unseen):
         if unseen == "nodeclaims":
