@@ -290,9 +290,9 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, product, po
     pool.change(machine, power={"shutdown": {"ssh": {"host": machine.address()}}})
     pool.unclaim(machine)
     pool.until_off(machine)
-    (command,) = pool.ledger()  # The power endpoint took no part in the shutdown.
-    assert (command.command, other.is_on()) == ("on", False)
-    assert command.sender.startswith("magic packet")
+    # The power endpoint took no part in the shutdown.
+    assert (pool.commands(machine), pool.commands(other)) == (["on"], [])
+    assert pool.ledger()[-1].sender.startswith("magic packet")
     product.doctor()
 
 
