@@ -7,6 +7,7 @@ BIN := $(VENV)/bin
 
 # Many tests wait for subprocesses, so four workers are needed to keep two cores busy.
 WORKERS ?= 4
+SUITE = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal --suite
 
 # The demo and the tests start many Python processes. Without cached bytecode, each one compiles its imports again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -71,12 +72,12 @@ setup: $(TEST_ENV) $(addprefix $(INSTALLED)-,lint browser chart workflows) ## In
 
 .PHONY: test
 test: $(TEST_ENV) ## Run the short test suite; use this before each commit
-	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
+	@$(SUITE)=short $(ARGS)
 
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
-	@for suite in test test-slow test-cluster test-partners test-chart test-page test-monitoring test-kinds \
-		test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
+	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-page test-monitoring \
+		test-kinds test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
 
 KIND_ENV := $(abspath $(VENV))/kind
 
@@ -140,7 +141,11 @@ help: ## Show this list
 
 .PHONY: test-slow
 test-slow: $(TEST_ENV) ## Run the tests that are too slow for the short suite
-	@$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m slow
+	@$(SUITE)=slow $(ARGS)
+
+.PHONY: test-exhaustive
+test-exhaustive: $(TEST_ENV) ## Run the remaining cases of the large test matrices
+	@$(SUITE)=exhaustive $(ARGS)
 
 .PHONY: test-cluster
 test-cluster: $(TEST_ENV) ## Run the end-to-end tests on the sandbox or your own cluster (see docs/e2e.md)

@@ -1,9 +1,6 @@
 """Requirements in the documentation and tests refer to each other by ID only."""
 
-import os
 import re
-import subprocess
-import sys
 from collections import Counter
 
 import pytest
@@ -33,47 +30,29 @@ def test_documentation_does_not_name_tests():
     assert named == {}, "refer to a requirement ID or a test directory instead, so that tests can be renamed"
 
 
-@pytest.fixture
-def run_pytest(tmp_path):
-    """Return a function that runs pytest with the plugin in a small project."""
-    files = {
-        "pytest.ini": "",
-        "docs/rules.md": "| ID | Rule |\n|---|---|\n| A-1 | one |\n| A-10 | ten |\n| A-2 | two |\n",
-        "test/test_unrelated.py": "raise RuntimeError('this file must not be imported')\n",
-        "test/test_module.py": "import pytest\npytestmark = [pytest.mark.requirement('A-2')]\ndef test_module(): ...\n",
-        "test/test_mixed.py": (
-            "import pytest\n"
-            "@pytest.mark.requirement('A-2', 'A-1')\ndef test_both(): ...\n"
-            "@pytest.mark.requirement('A-10')\nclass TestTen:\n def test_method(self): ...\n"
-            "def test_unmarked(): ...\n"
-        ),
-    }
-    for name, text in files.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(text)
-    environment = os.environ | {"PYTHONPATH": str(ROOT / "test/support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    environment.pop("PYTEST_ADDOPTS", None)
-
-    def run(*ids):
-        command = [sys.executable, "-m", "pytest", "-p", "requirement_marker", "--strict-markers", "-rp"]
-        command += [f"--requirement={one}" for one in ids]
-        return subprocess.run(
-            command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=60, check=False
-        )
-
-    return run
+PROJECT = {
+    "docs/rules.md": "| ID | Rule |\n|---|---|\n| A-1 | one |\n| A-10 | ten |\n| A-2 | two |\n",
+    "test/test_unrelated.py": "raise RuntimeError('this file must not be imported')\n",
+    "test/test_module.py": "import pytest\npytestmark = [pytest.mark.requirement('A-2')]\ndef test_module(): ...\n",
+    "test/test_mixed.py": (
+        "import pytest\n"
+        "@pytest.mark.requirement('A-2', 'A-1')\ndef test_both(): ...\n"
+        "@pytest.mark.requirement('A-10')\nclass TestTen:\n def test_method(self): ...\n"
+        "def test_unmarked(): ...\n"
+    ),
+}
 
 
 @pytest.mark.parametrize(
     ("ids", "expected"), [(["A-1"], {"test_both"}), (["A-2", "A-10"], {"test_both", "test_module", "test_method"})]
 )
 def test_requirement_option_runs_only_the_marked_tests(run_pytest, ids, expected):
-    result = run_pytest(*ids)
+    result = run_pytest("requirement_marker", PROJECT, *(f"--requirement={one}" for one in ids))
     assert result.returncode == pytest.ExitCode.OK, result.stdout
     assert set(re.findall(r"^PASSED .*::(\w+)$", result.stdout, re.MULTILINE)) == expected
 
 
 def test_requirement_option_rejects_an_unknown_id(run_pytest):
-    result = run_pytest("A-3")
+    result = run_pytest("requirement_marker", PROJECT, "--requirement=A-3")
     assert result.returncode == pytest.ExitCode.USAGE_ERROR
     assert "--requirement A-3: no table under docs/ has this ID" in result.stderr
