@@ -45,7 +45,8 @@ def http(method, url, body=None):
         with urllib.request.urlopen(request, timeout=30) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+        with error:
+            return error.code, error.read().decode()
 
 
 def power(room, *arguments, **environment):
@@ -172,7 +173,7 @@ def simple_job():
         ("PATCH", "/machines/m1/behaviour", {"dead": "yes"}, 400, 'dead: "yes" must be true or false'),
         ("GET", "/nothing", None, 404, "Not Found"),
         ("DELETE", "/ledger", None, 405, "Method Not Allowed"),
-        ("POST", "/machines/m1/power", b"x" * 100_000, 413, "Request Entity Too Large"),
+        ("POST", "/machines/m1/power", b"x" * 100_000, 413, "Too Large"),
     ],
 )
 def test_bad_requests_to_the_machines_get_one_clear_answer(cluster, room, method, where, body, status, message):

@@ -304,6 +304,8 @@ class Cluster:
 
     def run(self, seconds: float) -> None:
         """Let time pass."""
+        if self.operator is not None and self.operator.has_work:
+            self._changed.set()
         self._run(self.time.advance(seconds))
         if self.failure is not None:
             raise self.failure

@@ -2,8 +2,8 @@
 
 import subprocess
 import sys
-import urllib.request
-from contextlib import suppress
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 
 import pytest
 from lab.world import CRDS
@@ -37,8 +37,10 @@ def test_running_operator_loads_no_driver_library_simulator_or_generated_model(c
 
         def is_ready():
             assert operator.poll() is None, log.read_text()
-            with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=5):
-                return True
+            with suppress(OSError), closing(HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
+                connection.request("GET", "/readyz")
+                with connection.getresponse() as response:
+                    return response.status == 200
             return False
 
         try:
