@@ -38,6 +38,7 @@ def websites(cluster: ControlPlane, namespace: str) -> Iterator[str]:
     operator.wait(30)
 
 
+@pytest.mark.slow
 def test_a_website_says_when_its_pods_are_available(cluster: ControlPlane, websites: str) -> None:
     spec = {"image": "nginx", "replicas": 2}
     cluster.client.create(websites, {**KIND, "metadata": {"name": "shop"}, "spec": spec})
@@ -48,6 +49,7 @@ def test_a_website_says_when_its_pods_are_available(cluster: ControlPlane, websi
     )
 
 
+@pytest.mark.slow
 def test_a_lost_answer_does_not_stop_a_website(
     cluster: ControlPlane, websites: str, faults: FaultInjection, write_log: WrittenSince
 ) -> None:

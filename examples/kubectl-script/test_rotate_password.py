@@ -66,6 +66,7 @@ def database(cluster: ControlPlane, namespace: str) -> Database:
     return Database(cluster, namespace)
 
 
+@pytest.mark.slow
 def test_the_old_password_goes_last(database: Database, write_log: WrittenSince) -> None:
     done = database.rotate()
 

@@ -62,6 +62,7 @@ def test_a_reclaim_that_lost_its_finalizer_has_it_again_and_holds(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-37")
 def test_a_held_machine_whose_node_object_is_deleted_stays_its_owners(cluster):
     held(cluster)

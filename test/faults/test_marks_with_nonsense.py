@@ -27,6 +27,7 @@ def made(cluster):
     return [write.name for write in cluster.writes() if (write.verb, write.resource) == ("create", "jobs")]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101", "FIELD-175")
 @pytest.mark.parametrize("text", [None, *GARBAGE])
 def test_no_name_of_a_shutdown_job_is_used_twice_whatever_becomes_of_the_number(cluster, text):
@@ -43,6 +44,7 @@ def test_no_name_of_a_shutdown_job_is_used_twice_whatever_becomes_of_the_number(
     assert cluster.commands() == ["on", "off", "on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", [None, *GARBAGE])
 def test_a_shutdown_that_runs_is_not_asked_for_again_when_its_ledger_is_spoilt(cluster, text):
@@ -109,6 +111,7 @@ def test_a_machine_that_was_given_back_gets_its_grace_when_the_end_of_it_cannot_
     cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=300)
 
 
+@pytest.mark.slow
 def test_a_cordon_with_a_word_that_is_not_ours_is_left_to_whoever_wrote_it(cluster):
     cluster.machine()
     claim = cluster.ready()

@@ -43,6 +43,7 @@ def silent_about(words, cluster, claim):
     return [place for place, said in places.items() if words not in str(said)]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-2")
 @pytest.mark.parametrize(
     ("command", "waiting", "reason"),

@@ -39,6 +39,7 @@ def said(obj):
     return (found.reason, found.message) if found is not None and found.status == "True" else None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-158")
 @pytest.mark.parametrize("way", WAYS)
 def test_a_boot_whose_job_is_refused_says_so_at_once_and_heals(cluster, refuser, way):

@@ -87,6 +87,7 @@ def test_a_lead_handed_over_in_the_middle_of_a_shutdown_ends_in_one_power_off(sc
     assert scene.commands == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_two_managers_with_leases_of_their_own_never_act_at_once(scene_of, quick):
     """Two releases by mistake: neither knows of the other, and only locks, names and second reads keep them apart."""

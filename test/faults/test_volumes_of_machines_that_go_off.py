@@ -155,6 +155,7 @@ def test_volumes_of_pods_that_were_deleted_past_the_limit_have_their_minute_and_
     assert cluster.reasons().count("DrainForced") == 1
 
 
+@pytest.mark.slow
 def test_a_node_that_vanished_has_nothing_to_wait_for(cluster, withdrawn):
     claim = withdrawn("pvc-1")
     cluster.run(20)
@@ -163,6 +164,7 @@ def test_a_node_that_vanished_has_nothing_to_wait_for(cluster, withdrawn):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 def test_attachments_are_read_during_a_shutdown_alone(cluster):
     cluster.machine()
     asked = []

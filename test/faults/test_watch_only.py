@@ -105,6 +105,7 @@ def test_a_withdrawn_claim_keeps_its_machine_until_a_manager_acts(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=600)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-17")
 @pytest.mark.parametrize("seconds", [0.5, 20, 70])
 def test_a_boot_that_it_finds_under_way_is_neither_failed_nor_carried_on(cluster, seconds):

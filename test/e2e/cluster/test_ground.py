@@ -7,6 +7,7 @@ from grounds.ground import Ground
 from installed.world import ROOT
 
 
+@pytest.mark.slow
 def test_every_variable_that_is_missing_mistyped_or_senseless_is_named():
     with pytest.raises(ValueError, match=r"docs/e2e\.md") as refused:
         Ground.of({"E2E_POWER_URL": "10.0.0.2:80", "E2E_IMG": "mine:1", "HOME": "/"})
@@ -19,6 +20,7 @@ def test_every_variable_that_is_missing_mistyped_or_senseless_is_named():
     }
 
 
+@pytest.mark.slow
 def test_the_page_has_a_row_for_each_variable():
     rows = re.findall(r"^\| `(E2E_\w+|KUBECONFIG)` \|", (ROOT / "docs/e2e.md").read_text(), re.MULTILINE)
 

@@ -12,7 +12,7 @@ from installed.world import ROOT
 
 from kube_sandbox.testing.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 KIND = ROOT / "hack" / "kind"
 STAND_IN = """#!/bin/sh
