@@ -10,7 +10,7 @@ from homelab_autoscaler.cli.manifests import as_yaml
 from homelab_simulation.demo import pool
 from kube_sandbox.ports import free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def slot(name, **spec):

@@ -22,7 +22,7 @@ from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo.evening import way_of_looking
 from homelab_simulation.demo.handover import Step, steps
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.slow]
 
 
 STORY = [

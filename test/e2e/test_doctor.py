@@ -11,7 +11,7 @@ from pages import commands
 
 from homelab_simulation.demo import pool
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def test_the_doctor_says_what_is_missing_and_ends_accordingly(stand):

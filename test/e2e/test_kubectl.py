@@ -24,6 +24,7 @@ def claimed(stand, wait_until):
     wait_until(lambda: not stand.get("nodeclaims"))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-77")
 def test_tables_describe_and_events_tell_the_story_of_a_claim(stand, claimed, wait_until):
     def its_events_are_written():
@@ -60,6 +61,7 @@ def test_our_own_commands_say_what_is_and_why(stand, claimed):
     stand.assert_healthy()
 
 
+@pytest.mark.slow
 def test_a_slot_that_is_taken_is_refused_with_the_claim_that_has_it(stand, claimed):
     refused = stand.cli("claim", "rack-1", check=False)
 
@@ -67,6 +69,7 @@ def test_a_slot_that_is_taken_is_refused_with_the_claim_that_has_it(stand, claim
     assert f'slot "rack-1" already has the live claim "{claimed}" in phase "ready"' in refused.stderr
 
 
+@pytest.mark.slow
 def test_a_claim_gets_an_end_by_asking_again_and_tables_show_it(stand, claimed):
     moved = stand.cli("claim", "rack-1", "--for", "2h").stdout
     assert f'nodeclaim "{claimed}" goes on; it ends ' in moved
@@ -78,6 +81,7 @@ def test_a_claim_gets_an_end_by_asking_again_and_tables_show_it(stand, claimed):
     assert (refused.returncode, "give one of them" in refused.stderr) == (2, True)
 
 
+@pytest.mark.slow
 def test_watching_slots_shows_each_phase(stand, wait_until):
     watch = subprocess.Popen(
         [
@@ -108,6 +112,7 @@ def test_watching_slots_shows_each_phase(stand, wait_until):
     assert seen.index("pending") < seen.index("booting") < seen.index("ready")
 
 
+@pytest.mark.slow
 def test_deleting_a_claim_switches_its_machine_off_before_kubectl_returns(stand):
     stand.cli("claim", "rack-3")
     stand.until_phase("rack-3", "ready")
@@ -122,6 +127,7 @@ def test_deleting_a_claim_switches_its_machine_off_before_kubectl_returns(stand)
     stand.assert_healthy()
 
 
+@pytest.mark.slow
 def test_the_samples_can_be_applied_and_taken_away(stand, samples, wait_until):
     objects = [*samples["group"], *samples["slots"]]
     stand.kubectl("create", "namespace", "samples")
@@ -136,6 +142,7 @@ def test_the_samples_can_be_applied_and_taken_away(stand, samples, wait_until):
     stand.kubectl("delete", "namespace", "samples", "--timeout=60s")
 
 
+@pytest.mark.slow
 def test_a_restart_in_the_middle_of_a_boot_loses_nothing(stand, wait_until):
     before = len(stand.commands("rack-1"))
     stand.cli("claim", "rack-1")
@@ -152,6 +159,7 @@ def test_a_restart_in_the_middle_of_a_boot_loses_nothing(stand, wait_until):
     stand.assert_healthy()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-138")
 def test_nothing_is_written_in_five_idle_minutes(stand, wait_until):
     """Five minutes of the model's time, which is how often a slot is looked at though nothing happened."""

@@ -3,7 +3,7 @@ import re
 import pytest
 from shown import opened, read
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 @pytest.mark.timeout(300)

@@ -2,7 +2,7 @@
 
 import pytest
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def test_a_device_is_asked_by_name_of_its_slot_and_nothing_is_switched(sandbox_alone, wait_until):

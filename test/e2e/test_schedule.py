@@ -8,7 +8,7 @@ import pytest
 
 from homelab_autoscaler.cli.manifests import as_yaml
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
 OVERRIDE = "5spot.finos.org/override"
 

@@ -14,7 +14,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
 
 
 @dataclass

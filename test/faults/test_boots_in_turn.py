@@ -60,6 +60,7 @@ def claim_each(cluster, names=NAMES, apart=2):
     return claims
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-172")
 @pytest.mark.parametrize("limit", [1, 2, 4])
 def test_no_more_machines_of_a_breaker_boot_at_once_than_may_and_the_oldest_claim_goes_first(cluster, limit):
@@ -69,6 +70,7 @@ def test_no_more_machines_of_a_breaker_boot_at_once_than_may_and_the_oldest_clai
     assert cluster.seconds < 70 * 4 / limit + 20  # Nobody waits for longer than for a free place.
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-172")
 def test_a_breaker_is_one_for_machines_of_different_pools(cluster):
     cluster.group("other")
@@ -95,6 +97,7 @@ def waits(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.WAITING)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-174")
 def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_deadline(cluster):
     machines(cluster)
@@ -132,6 +135,7 @@ def test_an_old_claim_that_something_else_holds_up_holds_nobody_up(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-176")
 def test_a_claim_that_is_withdrawn_while_it_waits_leaves_its_turn_to_the_next(cluster):
     machines(cluster, names=("a", "b", "c"))
@@ -213,6 +217,7 @@ def test_machines_of_a_pool_are_asked_as_far_apart_as_was_set(cluster):
     assert all(45 <= (later - sooner).total_seconds() <= 50 for sooner, later in pairwise(begun))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-177")
 @pytest.mark.parametrize("seconds", [10, 70])
 def test_a_restart_changes_neither_order_nor_number(cluster, seconds):

@@ -11,7 +11,7 @@ from installed.world import kubectl
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_simulation.machines.spec import Firmware
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.slow]
 PAGE = Path(__file__).parents[2] / "docs" / "reasons" / "ShutdownAttemptLimitReached.md"
 
 

@@ -16,6 +16,7 @@ def reads(cluster):
     return counted
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("behind", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
 def test_a_claim_that_became_ready_unseen_is_not_asked_for_without_a_pause(cluster, behind):

@@ -81,6 +81,7 @@ def test_what_is_said_of_a_missing_deadline_is_taken_back_when_there_is_one_or_n
     assert cluster.fresh(ready).condition("NoDeadline").reason == "BootOver"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-108")
 def test_a_change_of_what_may_change_in_a_claim_is_seen_and_the_status_says_so(cluster):
     cluster.machine(boot_seconds=10)
@@ -114,6 +115,7 @@ def test_a_boot_that_nothing_else_limits_is_ended_as_stuck(cluster):
     assert cluster.slot().status.last_claim.attempt == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87")
 def test_the_grace_of_a_ready_machine_that_went_off_is_one_boot_window_of_its_own_claim(cluster):
     cluster.machine()
@@ -129,6 +131,7 @@ def test_the_grace_of_a_ready_machine_that_went_off_is_one_boot_window_of_its_ow
 # --- a machine that is on already -----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_a_claim_for_a_machine_that_is_on_waits_one_lock_window_and_then_commits_before_it_is_ready(cluster):
     """A power-off that nobody sees any more may be under way."""
@@ -166,6 +169,7 @@ def test_the_managers_own_adoption_does_not_wait(cluster):
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-72")
 @pytest.mark.parametrize("latest", ["slot", "group", "operator"])
 def test_a_machine_of_a_slot_that_was_never_used_stays_on_for_a_minute_from_the_latest_of_three(cluster, latest):
@@ -238,6 +242,7 @@ def test_an_ended_claim_without_a_slot_that_something_else_keeps_costs_no_passes
     assert cluster.operator.passes["claim"] - passes < 5
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-234")
 def test_a_paused_slot_is_offered_to_nobody_and_goes_on_as_it_was(cluster):
     cluster.machine("serves", slot={"paused": True}, boot_seconds=10)

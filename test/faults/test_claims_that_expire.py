@@ -40,6 +40,7 @@ def ends_well(cluster, commands, reason="Expired"):
     assert not cluster.reasons("ClaimFailed")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-90")
 def test_when_its_time_is_over_a_machine_is_drained_and_switched_off(cluster):
     cluster.machine()
@@ -76,6 +77,7 @@ def test_a_claim_whose_boot_had_not_begun_ends_and_its_machine_is_never_asked(cl
     ends_well(cluster, [])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-91")
 @pytest.mark.parametrize("away", [WANTED, 3 * WANTED])
 def test_a_manager_that_was_away_at_the_instant_ends_the_claim_when_it_is_back(cluster, away):
@@ -89,6 +91,7 @@ def test_a_manager_that_was_away_at_the_instant_ends_the_claim_when_it_is_back(c
     ends_well(cluster, ["on", "off"])
 
 
+@pytest.mark.slow
 def test_a_claim_that_was_withdrawn_before_keeps_its_reason_when_its_time_ends_in_the_drain(cluster):
     cluster.machine()
     claim = for_a_while(cluster, 200)
@@ -101,6 +104,7 @@ def test_a_claim_that_was_withdrawn_before_keeps_its_reason_when_its_time_ends_i
     ends_well(cluster, ["on", "off"], "DeletedByHand")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-92")
 @pytest.mark.parametrize("longer", [2 * WANTED, None])
 def test_an_end_that_is_moved_counts_as_if_it_had_always_been_there(cluster, longer):
@@ -123,6 +127,7 @@ def deletes_claim(method, target, body):
     return method == "DELETE" and "/nodeclaims/" in target
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-92")
 def test_more_time_that_is_given_in_the_last_instant_is_given(cluster):
     cluster.machine()
@@ -204,6 +209,7 @@ def play(at, *, after):
         return writes
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-91")
 def test_a_manager_killed_at_any_write_of_the_end_changes_nothing():
     writes = play(0, after=False)

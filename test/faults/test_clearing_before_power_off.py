@@ -88,6 +88,7 @@ def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_com
         assert any(("not cordoned" if "untainted" in opened else "lab/late") in message for message in said)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-81")
 def test_a_job_that_went_back_to_the_drain_is_not_counted_as_an_attempt(cluster):
     claim = withdrawn(cluster)
@@ -113,6 +114,7 @@ def test_a_machine_that_nobody_asked_for_is_drained_again_and_counted_once(clust
     assert cluster.commands() == ["off"]
 
 
+@pytest.mark.slow
 def test_the_drain_of_a_machine_that_nobody_asked_for_counts_one_attempt_however_long_it_lasts(cluster):
     cluster.group(drain={"timeout": "17m", "force": True})
     cluster.machine(on=True)
@@ -124,6 +126,7 @@ def test_the_drain_of_a_machine_that_nobody_asked_for_counts_one_attempt_however
     assert "ShutdownAttemptLimitReached" not in cluster.reasons()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("force", [True, False])
 def test_pods_that_stay_by_design_past_the_limit_do_not_hold_the_release(cluster, force):
     claim = withdrawn(cluster, drain={"timeout": "3m", "force": force})
@@ -135,6 +138,7 @@ def test_pods_that_stay_by_design_past_the_limit_do_not_hold_the_release(cluster
     ends_well(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("force", [True, False])
 def test_a_limit_that_passed_while_nobody_led_leads_to_the_release(cluster, force):
     claim = withdrawn(cluster, drain={"timeout": "3m", "force": force})
@@ -150,6 +154,7 @@ def test_a_limit_that_passed_while_nobody_led_leads_to_the_release(cluster, forc
     ends_well(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("who", ["a person", "the autoscaler"])
 def test_a_cordon_that_somebody_else_set_first_is_as_good_as_ours(cluster, who):
     cluster.machine()
@@ -163,6 +168,7 @@ def test_a_cordon_that_somebody_else_set_first_is_as_good_as_ours(cluster, who):
     ends_well(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("moment", ["before the drain", "between Job and release"])
 def test_a_node_that_is_gone_leaves_nothing_to_drain(cluster, moment):
     cluster.machine()
@@ -179,6 +185,7 @@ def test_a_node_that_is_gone_leaves_nothing_to_drain(cluster, moment):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 def test_a_kubelet_that_fell_silent_between_job_and_release_leaves_nothing_to_wait_for(cluster):
     claim = withdrawn(cluster)
     strike = Strike(cluster, makes_shutdown_job, kills=True)
@@ -212,6 +219,7 @@ def test_a_node_of_another_uid_between_job_and_release_is_drained_as_well(cluste
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-151")
 def test_somebody_elses_uncordon_during_a_drain_is_an_event_and_the_cordon_is_set_again(cluster):
     claim = withdrawn(cluster)
@@ -227,6 +235,7 @@ def test_somebody_elses_uncordon_during_a_drain_is_an_event_and_the_cordon_is_se
     ends_well(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-151")
 def test_hands_that_lift_every_mark_of_a_drain_time_and_again_do_not_move_its_limit(cluster):
     claim = withdrawn(cluster, drain={"timeout": "3m", "force": True})
@@ -261,6 +270,7 @@ def test_restarts_do_not_move_the_limit_of_a_drain_whose_cordon_is_refused(clust
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 @pytest.mark.parametrize("force", [True, False])

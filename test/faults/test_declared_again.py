@@ -23,6 +23,7 @@ STRIPPED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-100")
 @pytest.mark.parametrize("when", STRIPPED)
 def test_a_slot_whose_annotations_are_stripped_by_git_is_powered_as_if_they_were_there(cluster, when):
@@ -89,6 +90,7 @@ def apply(cluster, body):
     cluster.client.patch(type(cluster.slot()), "m", "lab", ApplyPatch(full, field_manager="git", force=True))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-68", "FAULT-102")
 @pytest.mark.parametrize("on", [False, True])
 def test_a_slot_and_a_claim_applied_before_their_group_wait_for_it(cluster, on):
@@ -128,6 +130,7 @@ def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-114")
 def test_a_namespace_deleted_before_its_machines_are_off_goes_when_they_are_switched_off_by_hand(cluster):
     cluster.machine()

@@ -14,7 +14,7 @@ from virtual.rest import at_rest
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
 
 KINDS = {"Group": Group, "Node": Node, "NodeClaim": NodeClaim}
 PHASES = ("off", "booting", "ready", "shutting down")

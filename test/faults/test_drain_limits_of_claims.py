@@ -69,6 +69,7 @@ def test_a_drain_takes_as_long_as_the_end_of_its_claim_says(cluster, busy, limit
     ends_well(cluster, busy)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-158")
 @pytest.mark.parametrize("force", [False, True])
 def test_without_waiting_the_node_is_closed_and_its_machine_goes_off_over_pods_and_volumes(cluster, busy, force):
@@ -86,6 +87,7 @@ def test_without_waiting_the_node_is_closed_and_its_machine_goes_off_over_pods_a
     assert "lab/app" in said
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize("who", ["a kill switch", "a hand"])
 @pytest.mark.parametrize("first", [None, 3600])
@@ -103,6 +105,7 @@ def test_a_drain_that_is_under_way_is_ended_at_once_by_whoever_is_in_more_of_a_h
     ends_well(cluster, busy)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize("later", ["1h", None])
 @pytest.mark.parametrize("first", [None, 60])
@@ -117,6 +120,7 @@ def test_a_longer_limit_that_comes_while_the_drain_lasts_changes_nothing(cluster
     ends_well(cluster, busy)
 
 
+@pytest.mark.slow
 def test_a_limit_that_was_set_by_hand_while_the_machine_served_can_be_taken_back_until_the_drain(cluster, busy):
     by_hand(cluster, busy, "0s")
     cluster.run(30)
@@ -125,6 +129,7 @@ def test_a_limit_that_was_set_by_hand_while_the_machine_served_can_be_taken_back
     assert lasts(cluster) >= POOL - 10
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-158")
 def test_the_second_read_before_the_power_command_goes_by_the_limit_of_the_claim(cluster, busy):
     """Past the pool's limit and within the claim's: a pod that comes between Job and release is waited for."""

@@ -29,6 +29,7 @@ def digested(cluster, claim):
 # --- the reason of an end -----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-94")
 @pytest.mark.parametrize(
     ("said", "kept"),
@@ -51,6 +52,7 @@ def test_a_withdrawn_claim_ends_for_the_reason_that_its_deleter_wrote_else_by_ha
     assert (last(cluster).phase, last(cluster).reason, last(cluster).reached_ready) == ("completed", kept, True)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-15")
 def test_a_booting_claim_that_is_deleted_is_reversed_to_its_end_and_completed(cluster):
     cluster.machine()
@@ -68,6 +70,7 @@ def test_a_booting_claim_that_is_deleted_is_reversed_to_its_end_and_completed(cl
     )
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-61", "CLAIM-148")
 def test_of_a_boot_that_is_reversed_the_startup_job_is_ended_before_the_shutdown_begins(cluster):
     cluster.machine()
@@ -101,6 +104,7 @@ def parked(cluster):
     return claim
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-213", "CLAIM-214")
 def test_a_slot_that_was_given_up_is_given_up_once(cluster):
     """The annotation ends the delete that is parked, goes, and does nothing to the next claim."""
@@ -161,6 +165,7 @@ def unproven(cluster):
     return claim
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-104")
 def test_three_failed_shutdowns_of_a_machine_that_seems_off_end_in_a_doubt_that_the_slot_tells(cluster):
     claim = unproven(cluster)
@@ -192,6 +197,7 @@ def test_a_withdrawn_claim_in_doubt_ends_for_its_reason_and_says_so_itself(clust
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-105")
 @pytest.mark.parametrize("how", ["seen on", "a shutdown that works", "given up"])
 def test_a_doubt_ends_when_the_machine_is_seen_or_switched_off_or_given_up(cluster, how):
@@ -235,6 +241,7 @@ def test_a_superseded_boot_leaves_its_machine_and_its_debt_to_the_newer_claim(cl
     assert cluster.phase(old) == "failed", "it never comes back"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-88")
 def test_a_slots_claim_ends_with_it(cluster):
     cluster.machine()
@@ -265,6 +272,7 @@ def test_a_deleted_slot_whose_machine_is_on_for_nobody_goes_when_it_is_off(clust
     assert cluster.commands() == ["off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-164", "CLAIM-165")
 @pytest.mark.parametrize("held", [False, True])
 def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_machine_is_ours(cluster, held):
@@ -291,6 +299,7 @@ def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_m
         assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-166")
 def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules(cluster):
     cluster.machine()
@@ -307,6 +316,7 @@ def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-101")
 def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_back(cluster):
     cluster.machine()
@@ -324,6 +334,7 @@ def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_b
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-102")
 def test_a_machine_that_its_owner_gives_back_stays_on_for_the_time_that_was_promised(cluster):
     """Nobody's screen goes dark at their hand, although the claim that booted it still has its finalizer."""
@@ -345,6 +356,7 @@ def test_a_machine_that_its_owner_gives_back_stays_on_for_the_time_that_was_prom
 # --- kept and collected ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-163")
 @pytest.mark.parametrize("ttl", [None, 300, 120])
 def test_an_ended_claim_is_kept_for_its_time_and_then_collected(cluster, ttl):
@@ -381,6 +393,7 @@ def test_no_claim_is_collected_before_two_minutes_have_passed(cluster):
     assert cluster.phase(first) == "gone"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-36")
 def test_a_claim_that_ends_while_another_one_lives_is_no_news_of_the_slot(cluster):
     cluster.machine()

@@ -103,6 +103,7 @@ def _no_reply():
     raise TransportError("the reply was lost")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",
     [{"kills": True, "before": True}, {"kills": True}, {"does": _no_reply}],
@@ -174,6 +175,7 @@ def _abandoned(cluster):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("story", [_held, _unproven, _abandoned])
 def test_a_machine_of_which_nobody_knows_is_neither_on_nor_saving(cluster, story):
     cluster.machine(slot=WATTS)

@@ -33,6 +33,7 @@ def test_a_machine_is_spared_exactly_while_the_manager_runs_on_it(cluster):
     cluster.until("rest", lambda: at_rest(cluster), step=5)
 
 
+@pytest.mark.slow
 def test_a_manager_under_another_lease_ends_what_the_one_before_began(cluster):
     claim = cluster.ready(cluster.machine())
     cluster.pod("slow")
@@ -57,6 +58,7 @@ def declare_next_door(cluster, *machines, **pool):
     return cluster.beside("attic")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("adopts", [False, True])
 def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_first_alone(cluster, adopts):
     other = declare_next_door(
@@ -76,6 +78,7 @@ def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_fir
     assert (cluster.commands(), other.bugs) == (["on", "off"], [])
 
 
+@pytest.mark.slow
 def test_a_machine_that_two_installations_claim_at_once_serves_one_of_them_and_goes_off_after_it(cluster):
     declare_next_door(cluster, cluster.machine())
     cluster.run(90)
@@ -108,6 +111,7 @@ def follow_the_name(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
 
 
+@pytest.mark.slow
 def test_a_machine_that_boots_under_a_new_name_is_switched_off_and_serves_once_its_slot_has_that_name(cluster):
     cluster.rename(cluster.machine(), "node-new")
     claim = cluster.claim()
@@ -117,6 +121,7 @@ def test_a_machine_that_boots_under_a_new_name_is_switched_off_and_serves_once_i
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wanted", [False, True])
 def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told(cluster, wanted):
     claim = cluster.ready(cluster.machine(says=SAYS))
@@ -141,6 +146,7 @@ def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("named_by_mistake", [False, True])
 def test_one_node_outside_the_pools_runs_every_job_from_all_off_to_all_off(cluster, named_by_mistake):
     move_manager(cluster, "host")
@@ -168,6 +174,7 @@ def cordon(cluster, closed):
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": closed}}))
 
 
+@pytest.mark.slow
 def test_without_that_node_nothing_is_switched_and_with_it_what_was_due_is_made_up_for(cluster):
     leaving = cluster.ready(cluster.machine())
     cordon(cluster, True)

@@ -45,6 +45,7 @@ def brought(cluster, phase):
     return claim
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-126")
 @pytest.mark.parametrize("forged", FORGED, ids=lambda forged: " ".join(str(v) for v in forged.values())[:40])
 @pytest.mark.parametrize("phase", PHASES)
@@ -62,6 +63,7 @@ def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(clu
     cluster.until("ready", lambda: cluster.phase(again) == "ready", step=5)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-127")
 @pytest.mark.parametrize(
     "forged",
@@ -122,6 +124,7 @@ KEYS = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", ["9" * 5000, "inf", "²", "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
 def test_nonsense_in_the_annotations_of_a_slot_holds_nothing_up(cluster, text):

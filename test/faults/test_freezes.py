@@ -63,6 +63,7 @@ def workloads(cluster):
     return [pod for pod in cluster.pods() if pod.name.startswith("app")]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-4")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_claim_in_a_frozen_pool_waits_without_losing_time_and_its_machine_comes_after_the_end(cluster, restarted):
@@ -103,6 +104,7 @@ def test_a_frozen_pool_says_until_when_and_why_and_that_it_is_over(cluster):
     assert [reason for reason in cluster.reasons("pool") if reason in {"Frozen", "Thawed"}] == ["Frozen", "Thawed"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-5")
 @pytest.mark.parametrize("end", ["thaw", "removed", "removed while no manager runs"])
 def test_an_early_end_gives_a_claim_back_what_was_left_of_its_time(cluster, end):
@@ -137,6 +139,7 @@ def test_a_freeze_that_came_and_went_while_no_manager_ran_costs_no_claim_its_tim
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-5")
 def test_a_prolonged_freeze_and_a_second_one_take_nothing_either(cluster):
     cluster.machine()
@@ -154,6 +157,7 @@ def test_a_prolonged_freeze_and_a_second_one_take_nothing_either(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-3")
 def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluster):
     cluster.machine()
@@ -197,6 +201,7 @@ def makes_job(method, target, body):
     return method == "POST" and target.partition("?")[0].endswith("/jobs") and "dryRun" not in target
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("kills", [False, True])
 @pytest.mark.parametrize("kind", ["startup", "shutdown"])
@@ -235,6 +240,7 @@ def test_a_claim_whose_job_waits_in_a_frozen_pool_can_be_withdrawn(cluster):
     assert cluster.client.list(Job, "lab").items == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-7")
 def test_an_owner_gets_their_machine_back_out_of_a_frozen_pool(cluster):
     cluster.machine(slot={"killIfCommands": ["game"]})
@@ -251,6 +257,7 @@ def test_an_owner_gets_their_machine_back_out_of_a_frozen_pool(cluster):
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-6")
 def test_machines_that_a_new_router_cut_off_are_not_given_up(cluster):
     cluster.machine("m")
@@ -266,6 +273,7 @@ def test_machines_that_a_new_router_cut_off_are_not_given_up(cluster):
     cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", within=200)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-12")
 @pytest.mark.parametrize("value", ["", "18:00", "tomorrow", "[]", '{"until": 5}', '{"reason": "breaker"}'])
 def test_a_freeze_that_cannot_be_read_lasts_until_somebody_corrects_it(cluster, value):
@@ -281,6 +289,7 @@ def test_a_freeze_that_cannot_be_read_lasts_until_somebody_corrects_it(cluster, 
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
+@pytest.mark.slow
 def test_an_instant_alone_is_a_freeze(cluster):
     cluster.machine()
     write(cluster, format_time(cluster.time.now().replace(microsecond=0) + timedelta(seconds=1800)))

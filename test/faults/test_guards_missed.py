@@ -48,12 +48,14 @@ def problems_after(monkeypatch, take_away, plan, name="boot"):
     return " ".join(judge(world, story(name), clean, plan).problems)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-179", "FAULT-136")
 def test_a_claim_that_completes_before_its_machine_is_off(monkeypatch):
     monkeypatch.setattr(claim_controller, "may_release", lambda _: True)
     assert "S3" in violations("shutdown")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-149")
 def test_a_node_that_is_deleted_by_its_name(monkeypatch):
     monkeypatch.setattr(NodeMarks, "delete", lambda self, node: self._client.delete(CoreNode, node.name))
@@ -71,6 +73,7 @@ def test_a_release_that_compares_too_little(monkeypatch):
     assert "S4" in violations("boot")
 
 
+@pytest.mark.slow
 def test_a_streak_that_has_no_bound(monkeypatch):
     clean = recorded(VirtualWorld(), story("failing_job_three_times"), times=1)
     monkeypatch.setattr(claim_controller, "seed_attempt", lambda *_: 1)
@@ -78,6 +81,7 @@ def test_a_streak_that_has_no_bound(monkeypatch):
     assert "ledger" in " ".join(boundless.outcome.differences(clean.outcome))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-129")
 def test_a_message_that_tells_a_secret(monkeypatch):
     fail = ClaimRecorder.fail
@@ -87,6 +91,7 @@ def test_a_message_that_tells_a_secret(monkeypatch):
     assert "S11" in violations("failing_job_three_times")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-63")
 def test_a_suspended_job_that_nobody_takes_up_after_a_crash(monkeypatch):
     def take_away(patch):
@@ -95,6 +100,7 @@ def test_a_suspended_job_that_nobody_takes_up_after_a_crash(monkeypatch):
     assert problems_after(monkeypatch, take_away, Plan(Fault.KILL_AFTER, JOB_CREATED))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-142")
 def test_a_job_whose_name_does_not_follow_from_its_claim(monkeypatch):
     numbers = itertools.count()
@@ -105,12 +111,14 @@ def test_a_job_whose_name_does_not_follow_from_its_claim(monkeypatch):
     assert problems_after(monkeypatch, take_away, Plan(Fault.KILL_AFTER, JOB_CREATED))
 
 
+@pytest.mark.slow
 def test_a_schedule_that_ends_nothing(monkeypatch):
     monkeypatch.setattr(SlotBackend, "end", lambda *_: Outcome())
     assert "H1" in violations("window_closes")
     assert "H2" in violations("deleted_while_it_serves")
 
 
+@pytest.mark.slow
 def test_a_schedule_that_does_not_remember_that_an_end_was_its_own(monkeypatch):
     def take_away(patch):
         patch.setattr(Situation, "new_end", False)

@@ -16,6 +16,7 @@ def press(cluster, machine="m"):
     cluster.in_loop(lambda: cluster.at(machine).press_button() and None)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
 def test_a_machine_that_nobody_wants_is_switched_off_once_whoever_switched_it_on(cluster):
     cluster.machine()
@@ -28,6 +29,7 @@ def test_a_machine_that_nobody_wants_is_switched_off_once_whoever_switched_it_on
     assert commands_of_jobs(cluster) == ["on", "off", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-33", "FAULT-48")
 def test_a_machine_switched_on_by_hand_while_its_boot_is_held_up_needs_no_command(cluster):
     cluster.machine()
@@ -59,6 +61,7 @@ def test_a_hand_that_is_faster_than_the_startup_job_changes_nothing(cluster):
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-84", "FAULT-49")
 def test_a_machine_switched_off_by_hand_while_it_boots_fails_its_claim_and_frees_its_slot(cluster):
     cluster.machine(boot_seconds=60)
@@ -72,6 +75,7 @@ def test_a_machine_switched_off_by_hand_while_it_boots_fails_its_claim_and_frees
     assert commands_of_jobs(cluster) == ["on", "off"], "whether it is on is not known: its boot is reversed"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
 def test_a_ready_machine_switched_off_by_hand_ends_its_claim_after_one_boot_window_without_any_job(cluster):
     cluster.machine()
@@ -89,6 +93,7 @@ def test_a_ready_machine_switched_off_by_hand_ends_its_claim_after_one_boot_wind
     assert cluster.node().uid != before.uid
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-49")
 def test_a_machine_switched_off_by_hand_while_it_is_drained_is_off_in_the_end(cluster):
     cluster.machine()
@@ -103,6 +108,7 @@ def test_a_machine_switched_off_by_hand_while_it_is_drained_is_off_in_the_end(cl
     assert commands_of_jobs(cluster) in (["on"], ["on", "off"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
 def test_a_persons_cordon_on_a_ready_machine_changes_the_report_and_nothing_else(cluster):
     """Ten minutes: longer than the readiness gate waits."""
@@ -125,6 +131,7 @@ def cordon(cluster, *, unschedulable):
     cluster.client.patch(CoreNode, "node-m", None, patch)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
 @pytest.mark.parametrize("minutes", [2, 4])
 def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(cluster, minutes):
@@ -142,6 +149,7 @@ def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(
     assert off is None or off.status == "False"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-53")
 def test_a_reboot_longer_than_the_grace_ends_the_claim_once_and_the_machine_is_switched_off_when_it_comes_back(cluster):
     cluster.machine()
@@ -156,6 +164,7 @@ def test_a_reboot_longer_than_the_grace_ends_the_claim_once_and_the_machine_is_s
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-54")
 @pytest.mark.parametrize("seed", range(3))
 def test_after_a_power_cut_of_everything_machines_that_come_back_in_any_order_are_what_they_were_wanted_for(
@@ -204,6 +213,7 @@ def serves(cluster, machine):
     return cluster.power(machine) == "up" and cluster.slot(machine).status.phase == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-8", "FAULT-67")
 def test_a_claim_by_hand_without_labels_takes_a_machine_that_is_on(cluster):
     cluster.machine(on=True, boot_seconds=10)
@@ -241,6 +251,7 @@ def test_slots_that_name_one_node_are_one_machine_of_the_oldest(cluster):
 # --- what a node says of its machine ---------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
 def test_a_node_that_stays_ready_for_a_minute_after_its_machine_went_off_is_not_shut_down_twice(cluster):
     """The last heartbeats of a machine can be late; its node looks alive although it is not."""
@@ -269,6 +280,7 @@ def renew(cluster):
     cluster.client.patch(Lease, lease.name, "kube-node-lease", MergePatch({"spec": {"renewTime": renewed}}))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
 @pytest.mark.parametrize("wanted", ["withdrawn", "never asked for"])
 def test_a_kubelet_that_renews_its_lease_while_its_node_is_not_ready_counts_as_on(cluster, wanted):

@@ -35,6 +35,7 @@ def closed_for_its_owner(cluster):
     return any(taint.key == names.TAINT_RECLAIMED for taint in cluster.node().spec.taints)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-51")
 @pytest.mark.parametrize("slot", [{}, {"killIfCommands": ["steam"]}], ids=["anybody's", "somebody's"])
 def test_who_deletes_the_reclaim_finalizer_and_all_gives_the_machine_back_as_anybody_else(cluster, slot):
@@ -62,6 +63,7 @@ def test_a_reclaim_that_lost_its_finalizer_has_it_again_and_holds(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-37")
 def test_a_held_machine_whose_node_object_is_deleted_stays_its_owners(cluster):
     held(cluster)

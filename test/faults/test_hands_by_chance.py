@@ -27,7 +27,7 @@ from homelab_api.core import Secret
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.provider.failure import CallError
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 FIRST = int(os.environ.get("HANDS_FIRST", "0"))
 SEEDS = range(FIRST, FIRST + int(os.environ["HANDS_SEEDS"])) if "HANDS_SEEDS" in os.environ else (0, 1, 4)

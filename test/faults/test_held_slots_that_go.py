@@ -96,6 +96,7 @@ def test_a_veto_that_was_declared_before_its_slot_waits_for_it(cluster):
     assert cluster.commands() == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-102")
 def test_a_machine_whose_claim_had_failed_before_its_owner_took_it_stays_on_for_the_time_that_was_promised(cluster):
     cluster.machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))

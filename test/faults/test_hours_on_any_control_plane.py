@@ -7,7 +7,7 @@ from lab.hours import CLOSED, LONG, Hours
 
 from homelab_api.v2alpha1 import Call
 
-pytestmark = [pytest.mark.faults, pytest.mark.any_control_plane, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.faults, pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def test_a_window_brings_the_machine_and_its_end_sends_it_off(scene):

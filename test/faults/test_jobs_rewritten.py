@@ -7,7 +7,7 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 REWRITES = {
     "labels": {"labels": dict.fromkeys((names.LABEL_NODE, names.LABEL_JOB_TYPE, names.LABEL_NODECLAIM))},

@@ -59,6 +59,7 @@ def test_a_shutdown_job_deleted_while_it_runs_is_made_again_as_another_attempt(c
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-146", "FAULT-75")
 @pytest.mark.parametrize("when", ["booting", "ready", "off"])
 def test_a_sweep_of_all_jobs_of_the_namespace_repeats_no_command(cluster, when):
@@ -102,6 +103,7 @@ def test_a_pod_that_quota_or_admission_refuses_ends_its_operation_in_time_and_sa
     assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), "nothing was asked, nothing is owed"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_an_image_that_cannot_be_pulled_ends_the_operation_in_time(cluster, when):

@@ -18,6 +18,7 @@ def commands_and_shutdown_jobs(cluster):
     return commands_of_jobs(cluster), [name for name in made if "shutdown" in name]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
 def test_a_boot_whose_image_cannot_be_pulled_fails_at_its_time_and_owes_no_shutdown(cluster):
     cluster.machine()
@@ -35,6 +36,7 @@ def test_a_boot_whose_image_cannot_be_pulled_fails_at_its_time_and_owes_no_shutd
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("after", [10, 30, 150])
 def test_a_boot_withdrawn_while_its_image_cannot_be_pulled_owes_no_shutdown(cluster, after):
     cluster.machine()
@@ -48,6 +50,7 @@ def test_a_boot_withdrawn_while_its_image_cannot_be_pulled_owes_no_shutdown(clus
     assert at_rest(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-77")
 def test_who_was_not_there_when_the_pod_went_does_not_know_and_switches_off(cluster):
     cluster.machine()
@@ -71,6 +74,7 @@ def test_a_script_that_failed_after_it_had_begun_owes_its_shutdown(cluster):
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("after", [0, 0.2, 0.5, 1, 2, 3])
 def test_a_boot_withdrawn_in_the_moment_of_its_power_command_is_reversed(cluster, after):
     cluster.machine()
@@ -84,6 +88,7 @@ def test_a_boot_withdrawn_in_the_moment_of_its_power_command_is_reversed(cluster
     assert commands_of_jobs(cluster) in ([], ["off"], ["on", "off"])
 
 
+@pytest.mark.slow
 def test_a_pod_taken_away_by_force_while_its_script_runs_has_run(cluster):
     cluster.machine()
     cluster.script("on", "m", hangs=True)
@@ -96,6 +101,7 @@ def test_a_pod_taken_away_by_force_while_its_script_runs_has_run(cluster):
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-77")
 def test_what_a_silent_kubelet_has_may_have_run(cluster):
     """The node that runs the Job is cut off: what its pod says is from before that."""
@@ -110,6 +116,7 @@ def test_what_a_silent_kubelet_has_may_have_run(cluster):
     assert commands_of_jobs(cluster) == ["off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-169")
 def test_a_shutdown_that_never_ran_is_not_a_machine_that_was_told(cluster):
     """The machine hangs, its kubelet is silent: one shutdown is tried, and one that never ran is none."""

@@ -44,6 +44,7 @@ def then(request, cluster):
     return cluster.restart if request.param else lambda: None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-116")
 @pytest.mark.parametrize("meddle", [sweep, suspend])
 @pytest.mark.parametrize("asked_by", ["claim", "nobody"])
@@ -68,6 +69,7 @@ def test_a_shutdown_whose_job_is_lost_is_sent_once(cluster, meddle, then, asked_
     assert cluster.commands().count("off") <= 2, "the machine went; a proof is asked for once more at most"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-114")
 def test_a_controller_that_suspends_whatever_runs_gets_one_command_per_attempt(cluster):
     cluster.machine()
@@ -86,6 +88,7 @@ def test_a_controller_that_suspends_whatever_runs_gets_one_command_per_attempt(c
     assert cluster.condition(cluster.slot(), "NeedsHuman")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("meddle", [sweep, suspend])
 def test_a_boot_whose_job_is_lost_is_no_verdict_and_is_not_sent_again(cluster, meddle, then):
     cluster.machine()
@@ -102,6 +105,7 @@ def test_a_boot_whose_job_is_lost_is_no_verdict_and_is_not_sent_again(cluster, m
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 def test_a_startup_job_that_failed_and_vanished_is_said_at_once(cluster):
     cluster.machine()
     cluster.script("on", "m", sends=0, seconds=5.0, code=1)
@@ -166,6 +170,7 @@ def test_a_job_that_was_released_once_and_suspended_by_somebody_is_not_released_
     assert all(job.suspended for job in cluster.jobs())
 
 
+@pytest.mark.slow
 def test_what_a_job_left_behind_is_seen_off_before_its_time_is_over(cluster):
     cluster.machine(stop_seconds=200.0)
     claim = cluster.ready()

@@ -11,6 +11,7 @@ def usable(cluster, machine="m"):
     return next(entry for entry in cluster.slot(machine).status.conditions if entry.type == "Usable")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-18")
 @pytest.mark.parametrize("how", ["boot", "adopted", "by hand"])
 def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_is_ready_after_it(cluster, how):
@@ -44,6 +45,7 @@ def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_
     assert cluster.commands() == (["on"] if how == "boot" else [])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-49")
 def test_the_provider_answers_by_the_claims_own_id_until_the_node_has_one_and_to_both_in_between(cluster):
     CloudController(cluster, after=60)
@@ -68,6 +70,7 @@ def test_the_provider_answers_by_the_claims_own_id_until_the_node_has_one_and_to
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_a_boot_whose_cloud_controller_never_comes_fails_and_names_what_it_waited_for(cluster):
     cluster.machine(taints=(UNINITIALIZED,))
     claim = cluster.claim()
@@ -87,6 +90,7 @@ def test_a_slot_that_takes_the_cloud_controllers_taint_away_itself_boots_and_get
     assert [instance.id for instance in cluster.provider()[0].view("pool").instances] == [node.spec.provider_id]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-28")
 def test_a_boot_waits_for_the_nodes_routes(cluster):
     cluster.machine()
@@ -103,6 +107,7 @@ def test_a_boot_waits_for_the_nodes_routes(cluster):
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-47")
 def test_a_ready_machine_that_loses_its_routes_is_reported_and_left_alone(cluster):
     cluster.machine()
@@ -119,6 +124,7 @@ def test_a_ready_machine_that_loses_its_routes_is_reported_and_left_alone(cluste
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 def test_a_fresh_node_under_pressure_boots(cluster):
     key = "example.com/starting"
     cluster.group(nodeReadinessTaints=[{"key": key, "effect": "NoExecute"}])
@@ -131,6 +137,7 @@ def test_a_fresh_node_under_pressure_boots(cluster):
     assert "node.kubernetes.io/disk-pressure" in {taint.key for taint in cluster.node().spec.taints}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-29")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_a_pool_that_says_nothing_waits_for_cilium_in_either_effect(cluster, effect):

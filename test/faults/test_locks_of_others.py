@@ -50,6 +50,7 @@ def marks(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-37", "FIELD-171")
 @pytest.mark.parametrize(
     ("owner", "lease"),
@@ -80,6 +81,7 @@ def test_a_lock_that_our_lease_did_not_fence_is_waited_out_and_told(cluster, own
     assert marks(cluster) == set()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-38", "FIELD-172")
 @pytest.mark.parametrize("broken", UNREADABLE.values(), ids=UNREADABLE)
 def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight_whoever_restarts(cluster, broken):
@@ -116,6 +118,7 @@ def test_a_lock_of_next_year_counts_from_its_first_sight(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=20)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-39")
 def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.machine()
@@ -129,6 +132,7 @@ def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=500)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-38")
 def test_nonsense_that_somebody_writes_every_minute_does_not_hold_a_slot_for_ever(cluster):
     cluster.machine()
@@ -158,6 +162,7 @@ def test_a_lock_on_a_slot_at_rest_is_written_about_once_and_cleared_when_it_is_o
 
 
 class TestAClaimThatALockHeld:
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-40", "FIELD-173")
     def test_ends_with_the_lock_as_its_reason_and_is_no_failed_boot(self, cluster):
         cluster.machine()
@@ -188,6 +193,7 @@ class TestAClaimThatALockHeld:
         assert cluster.commands() == ["on", "off"]
         assert cluster.slot().status.last_claim.streak_at is None
 
+    @pytest.mark.slow
     def test_for_a_moment_and_whose_machine_then_failed_is_a_failed_boot(self, cluster):
         cluster.machine()
         cluster.behave("m", join_refused=True)
@@ -202,6 +208,7 @@ class TestAClaimThatALockHeld:
 
 
 class TestAShutdown:
+    @pytest.mark.slow
     @pytest.mark.requirement("STATE-113")
     def test_is_held_up_by_a_foreign_lock_and_says_so(self, cluster):
         cluster.machine()
@@ -217,6 +224,7 @@ class TestAShutdown:
         assert cluster.commands() == ["on", "off"]
         assert locked(cluster) is None
 
+    @pytest.mark.slow
     def test_whose_drain_somebody_locks_goes_on_when_the_lock_ends(self, cluster):
         cluster.group(drain={"timeout": "20m", "force": True})
         cluster.machine()
@@ -238,6 +246,7 @@ class TestAnUpgradeFromTheFormerFormat:
         """What the version before has left on the slot: the lock, and nothing of the Lease."""
         annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-41")
     def test_in_the_middle_of_a_boot_ends_in_one_power_on(self, cluster):
         cluster.machine(boot_seconds=120)
@@ -251,6 +260,7 @@ class TestAnUpgradeFromTheFormerFormat:
         cluster.run(400)
         assert marks(cluster) == set()
 
+    @pytest.mark.slow
     def test_between_lock_and_job_waits_one_window(self, cluster):
         cluster.machine()
         cluster.run(1)
@@ -263,6 +273,7 @@ class TestAnUpgradeFromTheFormerFormat:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
         assert cluster.commands() == ["on"]
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-41")
     @pytest.mark.parametrize("after", [0, 5])
     def test_in_the_middle_of_a_shutdown_ends_in_one_power_off(self, cluster, after):
@@ -293,6 +304,7 @@ class TestAnUpgradeFromTheFormerFormat:
         assert found == {"operation-lock": "scale-up", "lock-owner": "manager-1/1", "lock-timeout": "300"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-42")
 def test_a_lease_that_was_made_anew_costs_one_lock_window_and_no_second_command(cluster):
     cluster.machine(boot_seconds=120)
@@ -307,6 +319,7 @@ def test_a_lease_that_was_made_anew_costs_one_lock_window_and_no_second_command(
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_without_an_election_a_restart_waits_out_its_own_former_lock(cluster):
     cluster.machine()
     cluster.operator.leadership.lease_uid = ""
@@ -361,6 +374,7 @@ class TestWaitsThatWereEventsOnly:
         cluster.in_loop(cluster.at("m").press_button)
         cluster.until("seen", lambda: self.waiting(cluster) == "NeverUsed", within=120)
 
+    @pytest.mark.slow
     def test_a_machine_that_was_on_before_it_was_asked_for_says_until_when_it_is_watched(self, cluster):
         cluster.machine(boot_seconds=5)
         claim = cluster.ready()

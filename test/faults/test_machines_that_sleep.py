@@ -56,6 +56,7 @@ def withdraw(cluster, claim):
     cluster.until("asleep", lambda: asleep(cluster), step=0.5)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-118")
 def test_a_machine_that_sleeps_and_wakes_serves_again_with_the_node_it_had(sleeper):
     cluster = sleeper
@@ -81,6 +82,7 @@ def test_a_machine_that_sleeps_and_wakes_serves_again_with_the_node_it_had(sleep
     assert cluster.slot().status.last_claim.attempt == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-123")
 def test_a_machine_that_sleeps_is_off_and_said_to_be_off_and_costs_no_write(sleeper):
     cluster = sleeper
@@ -98,6 +100,7 @@ def test_a_machine_that_sleeps_is_off_and_said_to_be_off_and_costs_no_write(slee
     assert observed.reason == "Off", "also when the Job that proved it was collected"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
 @pytest.mark.parametrize("after", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
 @pytest.mark.parametrize("by_hand", [False, True])
@@ -120,6 +123,7 @@ def test_a_claim_made_while_its_machine_falls_asleep_is_ready_when_it_is_awake_a
     assert (cluster.phase(second), cluster.power()) == ("ready", "up")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-118")
 @pytest.mark.parametrize("stop_seconds", [0, 30, 65])
 def test_a_shutdown_job_that_ends_long_before_the_machine_sleeps_sends_no_second_one(sleeper, stop_seconds):
@@ -132,6 +136,7 @@ def test_a_shutdown_job_that_ends_long_before_the_machine_sleeps_sends_no_second
     awake_when_ready(cluster, cluster.claim())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
 @pytest.mark.parametrize("after", [1, 15, 39, 60, 110, 130, 400])
 @pytest.mark.parametrize("restarted", [False, True])
@@ -149,6 +154,7 @@ def test_a_machine_that_somebody_wakes_though_nobody_wants_it_sleeps_again(sleep
     assert cluster.phase(claim) == "gone"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-121")
 def test_a_machine_that_its_lid_puts_to_sleep_keeps_its_claim_if_it_wakes_within_the_grace(sleeper):
     cluster = sleeper
@@ -164,6 +170,7 @@ def test_a_machine_that_its_lid_puts_to_sleep_keeps_its_claim_if_it_wakes_within
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 def test_a_claim_for_a_machine_whose_lid_was_closed_a_moment_ago_is_not_ready_by_what_its_node_said_before(sleeper):
     cluster = sleeper
     claim = cluster.ready()
@@ -174,6 +181,7 @@ def test_a_claim_for_a_machine_whose_lid_was_closed_a_moment_ago_is_not_ready_by
     assert commands_of_jobs(cluster) == ["on", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
 @pytest.mark.parametrize("left", [14, 25, 39])
 def test_a_machine_that_was_on_already_and_falls_asleep_before_its_claim_is_ready_is_woken(sleeper, left):
@@ -191,6 +199,7 @@ def test_a_machine_that_was_on_already_and_falls_asleep_before_its_claim_is_read
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-119")
 def test_a_machine_that_does_not_wake_is_not_ready_by_what_its_node_said_before_it_slept(sleeper):
     cluster = sleeper
@@ -207,6 +216,7 @@ def test_a_machine_that_does_not_wake_is_not_ready_by_what_its_node_said_before_
     assert cluster.fresh(third).status.attempt == 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
 def test_what_a_new_drain_may_take_counts_from_its_own_begin_though_the_mark_of_the_last_one_is_still_there(sleeper):
     cluster = sleeper
@@ -228,6 +238,7 @@ def test_what_a_new_drain_may_take_counts_from_its_own_begin_though_the_mark_of_
     assert cluster.seconds - woken >= 300
 
 
+@pytest.mark.slow
 def test_a_machine_that_crashes_while_it_sleeps_boots_afresh_into_the_node_it_had(sleeper):
     cluster = sleeper
     claim = cluster.ready()
@@ -240,6 +251,7 @@ def test_a_machine_that_crashes_while_it_sleeps_boots_afresh_into_the_node_it_ha
     assert identity(cluster)[1] != boot
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-125")
 def test_a_pool_that_deletes_nodes_does_not_lose_sight_of_a_machine_that_sleeps(sleeper):
     """The kubelet does not register again: a pool of sleepers has to keep its nodes. The machine is not stranded."""
@@ -256,6 +268,7 @@ def test_a_pool_that_deletes_nodes_does_not_lose_sight_of_a_machine_that_sleeps(
     assert cluster.get(Node, "m").status.phase == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-124")
 @pytest.mark.parametrize("nth", range(1, 29))
 @pytest.mark.matrix
@@ -332,6 +345,7 @@ def dozes(cluster):
     return at_rest(cluster) and (suspended(cluster) == "True" if cluster.keeps else cluster.node() is None)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-122")
 def test_a_slot_says_whether_the_node_of_its_machine_outlives_a_sleep(dozer):
     cluster = dozer
@@ -347,6 +361,7 @@ def test_a_slot_says_whether_the_node_of_its_machine_outlives_a_sleep(dozer):
     assert commands_of_jobs(cluster) == ["on", "off"] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-122")
 def test_one_that_falls_asleep_by_itself_and_one_that_a_hand_wakes_end_as_they_are_wanted(dozer):
     cluster = dozer
@@ -380,6 +395,7 @@ def test_what_would_cut_a_machine_that_sleeps_is_refused(cluster, place):
     cluster.machine("n", slot=slot)
 
 
+@pytest.mark.slow
 def test_a_machine_that_should_restart_its_kubelet_and_does_not_fails_with_the_hint(cluster):
     cluster.machine(slot=by_redfish("m", sleep="restart"), boot_seconds=5, suspends=True)
     cluster.unclaim(cluster.ready())

@@ -27,6 +27,7 @@ def made(cluster):
     return [write.name for write in cluster.writes() if (write.verb, write.resource) == ("create", "jobs")]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101", "FIELD-175")
 @pytest.mark.parametrize("text", [None, *GARBAGE])
 def test_no_name_of_a_shutdown_job_is_used_twice_whatever_becomes_of_the_number(cluster, text):
@@ -43,6 +44,7 @@ def test_no_name_of_a_shutdown_job_is_used_twice_whatever_becomes_of_the_number(
     assert cluster.commands() == ["on", "off", "on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", [None, *GARBAGE])
 def test_a_shutdown_that_runs_is_not_asked_for_again_when_its_ledger_is_spoilt(cluster, text):
@@ -74,6 +76,7 @@ def test_a_machine_that_was_just_told_to_go_is_not_told_again_when_job_and_ledge
     cluster.until("free", lambda: at_rest(cluster, by_us=False), within=1200)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-175")
 def test_spoiling_the_ledger_buys_no_further_shutdowns_of_a_machine_that_stays_on(cluster):
     cluster.machine()
@@ -89,6 +92,7 @@ def test_spoiling_the_ledger_buys_no_further_shutdowns_of_a_machine_that_stays_o
     assert len([name for name in made(cluster) if "shutdown" in name]) <= 6
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101", "FIELD-176")
 @pytest.mark.parametrize("text", [*GARBAGE, "far"])
 def test_a_machine_that_was_given_back_gets_its_grace_when_the_end_of_it_cannot_be_read(cluster, text):
@@ -109,6 +113,7 @@ def test_a_machine_that_was_given_back_gets_its_grace_when_the_end_of_it_cannot_
     cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=300)
 
 
+@pytest.mark.slow
 def test_a_cordon_with_a_word_that_is_not_ours_is_left_to_whoever_wrote_it(cluster):
     cluster.machine()
     claim = cluster.ready()

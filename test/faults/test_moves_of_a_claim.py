@@ -106,6 +106,7 @@ def test_conditions_merge_by_type_and_their_time_moves_with_their_status_alone(c
 # --- a life, as its records tell it -------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-61", "STATE-71", "STATE-75")
 def test_a_life_has_one_event_for_each_move_and_conditions_that_stay(cluster):
     cluster.machine()
@@ -147,6 +148,7 @@ def test_a_life_has_one_event_for_each_move_and_conditions_that_stay(cluster):
     assert "after 1h" in said_of(cluster, claim, "ClaimCompleted")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141")
 @pytest.mark.parametrize(
     ("said", "reason", "event"),
@@ -171,6 +173,7 @@ def test_a_claim_that_ends_with_its_machine_off_says_who_withdrew_it(cluster, sa
     assert commands_of_jobs(cluster) == ["on", "off"], "a boot is reversed, not interrupted"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
 def test_a_boot_is_locked_committed_and_recorded_before_its_power_command_leaves(cluster):
     """The order of the writes: what a death after any of them leaves is either nothing, or known to be a boot."""
@@ -207,6 +210,7 @@ def locked(body):
 # --- deadlines ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-113", "STATE-82")
 def test_a_pool_that_changes_its_time_limit_does_not_change_the_claims_that_are_under_way(cluster):
     cluster.group(maxNodeProvisionTime="20m")
@@ -225,6 +229,7 @@ def test_a_pool_that_changes_its_time_limit_does_not_change_the_claims_that_are_
     assert claim.spec.deadline_at <= ended.finished_at <= claim.spec.deadline_at + timedelta(seconds=2)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-79")
 def test_a_boot_that_uses_up_each_of_its_waits_one_after_the_other_is_in_time(cluster):
     """Its Job takes five minutes, its node registers a minute and a half later and is ready four minutes after that."""
@@ -238,6 +243,7 @@ def test_a_boot_that_uses_up_each_of_its_waits_one_after_the_other_is_in_time(cl
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-51", "CLAIM-80", "STATE-40", "STATE-64", "STATE-83")
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_an_overdue_claim_fails_and_a_machine_that_comes_late_is_switched_off(cluster, phase):
@@ -270,6 +276,7 @@ class _Asleep:
         return Result(requeue_after=5.0)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-116", "STATE-86")
 def test_a_ready_machine_is_ended_neither_by_a_deadline_nor_by_the_number_of_its_attempt(cluster):
     cluster.machine()
@@ -283,6 +290,7 @@ def test_a_ready_machine_is_ended_neither_by_a_deadline_nor_by_the_number_of_its
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-57", "STATE-64", "STATE-111")
 def test_a_boot_without_a_deadline_that_comes_to_no_end_is_ended_by_force(cluster):
     """Its Job is gone and its node never comes: neither is a verdict, and nobody set a limit."""
@@ -307,6 +315,7 @@ def test_a_boot_without_a_deadline_that_comes_to_no_end_is_ended_by_force(cluste
 # --- attempts -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-127", "STATE-87", "STATE-88")
 def test_an_attempt_is_written_once_for_each_claim_and_numbers_the_machine_that_it_asks_for(cluster):
     """Two boots fail, the third one gets ready, is switched off with trouble, and the next one starts from 1."""
@@ -333,6 +342,7 @@ def test_an_attempt_is_written_once_for_each_claim_and_numbers_the_machine_that_
     assert [values(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-89")
 def test_a_digest_has_nothing_left_of_the_one_before(cluster):
     """A failed boot, then one that serves and goes: nothing of the failure is told, or counted, of the second."""

@@ -34,6 +34,7 @@ def declare(cluster, name, spec):
     cluster.client.patch(Node, name, "lab", MergePatch({"spec": spec}))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "named"), NEWER.values(), ids=NEWER)
 def test_a_slot_of_a_newer_version_says_so_counts_as_on_and_is_left_as_it_is(cluster, spec, named):
     cluster.machine()

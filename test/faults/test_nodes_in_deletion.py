@@ -28,6 +28,7 @@ def leftover(cluster):
     assert cluster.node().marked
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-105")
 def test_a_machine_whose_old_node_object_lingers_is_not_switched_on_and_boots_once_it_is_gone(cluster):
     leftover(cluster)
@@ -50,6 +51,7 @@ def test_a_machine_whose_old_node_object_lingers_is_not_switched_on_and_boots_on
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 def test_waiting_for_a_node_object_to_go_costs_no_write_while_nothing_happens(cluster):
     leftover(cluster)
     cluster.run(600)
@@ -89,6 +91,7 @@ def test_an_accepted_delete_of_a_stale_node_is_told_as_that_and_not_as_a_deletio
     assert cluster.commands()[-1] == "on"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ends", ["goes and comes back", "stays"])
 def test_a_node_that_is_deleted_under_a_boot_is_not_ready_while_it_goes(cluster, ends):
     cluster.machine(boot_seconds=20)
@@ -112,6 +115,7 @@ def test_a_node_that_is_deleted_under_a_boot_is_not_ready_while_it_goes(cluster,
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-48")
 def test_a_node_that_is_deleted_under_a_ready_claim_is_reported_and_its_machine_is_left_alone(cluster):
     cluster.machine()

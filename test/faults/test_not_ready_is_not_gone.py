@@ -46,6 +46,7 @@ def nobody_marks_nodes(monkeypatch):
     monkeypatch.setattr(NodeLifecycleController, "_mark_unknown", as_it_is)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-98", "FIELD-51")
 def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at_once(cluster):
     cluster.machine()
@@ -69,6 +70,7 @@ def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-100", "FIELD-51")
 @pytest.mark.parametrize("waited", [0, 1, 100, 1200])
 def test_a_machine_that_is_withdrawn_while_it_is_not_ready_is_cordoned_and_drained_before_it_goes_off(cluster, waited):
@@ -87,6 +89,7 @@ def test_a_machine_that_is_withdrawn_while_it_is_not_ready_is_cordoned_and_drain
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-100")
 def test_a_budget_keeps_the_pods_of_a_withdrawn_machine_that_is_not_ready_until_the_drain_limit(cluster):
     cluster.machine()
@@ -100,6 +103,7 @@ def test_a_budget_keeps_the_pods_of_a_withdrawn_machine_that_is_not_ready_until_
     assert cluster.seconds - withdrawn >= 300
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_a_kubelet_that_falls_silent_after_an_hour_of_not_ready_has_a_whole_grace_from_then_on(cluster):
     cluster.machine()
@@ -119,6 +123,7 @@ def test_a_kubelet_that_falls_silent_after_an_hour_of_not_ready_has_a_whole_grac
     assert "off, hung or cut off" in cluster.fresh(claim).status.message
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_each_sign_of_life_of_a_flapping_kubelet_ends_the_grace(cluster):
     cluster.machine()
@@ -138,6 +143,7 @@ def test_each_sign_of_life_of_a_flapping_kubelet_ends_the_grace(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-101")
 @pytest.mark.parametrize("restarts", [0, 1, 5])
 def test_a_restart_of_the_manager_neither_resets_nor_shortens_nor_lengthens_the_grace_of_a_silent_machine(
@@ -156,6 +162,7 @@ def test_a_restart_of_the_manager_neither_resets_nor_shortens_nor_lengthens_the_
     assert cluster.settings.boot_window() <= cluster.seconds - seen <= cluster.settings.boot_window() + 31
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 @pytest.mark.parametrize("restarted", [False, True])
 @pytest.mark.usefixtures("nobody_marks_nodes")
@@ -177,6 +184,7 @@ def test_a_lease_that_stopped_is_silence_though_the_node_still_says_not_ready(cl
     assert cluster.node().condition("Ready").status == "False"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_a_lease_that_goes_on_is_a_kubelet_that_lives_though_its_status_does_not_arrive(cluster):
     cluster.machine()
@@ -219,6 +227,7 @@ def test_a_node_without_any_ready_condition_is_neither_silent_nor_alive_until_it
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 def test_a_node_object_that_was_deleted_under_its_machine_ends_the_claim_and_switches_the_machine_off(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -232,6 +241,7 @@ def test_a_node_object_that_was_deleted_under_its_machine_ends_the_claim_and_swi
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_a_machine_that_is_cut_off_from_the_network_is_silent_and_is_itself_again_when_the_cable_is_back(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -247,6 +257,7 @@ def test_a_machine_that_is_cut_off_from_the_network_is_silent_and_is_itself_agai
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.slow
 def test_a_pool_whose_network_plugin_broke_everywhere_is_not_suspect_and_loses_no_claim(cluster):
     names = ["m0", "m1", "m2", "m3"]
     for name in names:
@@ -277,6 +288,7 @@ def test_a_message_that_counts_seconds_is_not_written_each_time(cluster):
     assert "3m1s" in said(cluster.fresh(claim), "KubeletAlive").message
 
 
+@pytest.mark.slow
 def test_a_machine_at_rest_is_asked_nothing(cluster):
     """No Lease is read of a Ready node, nor of one that is off and nobody's."""
     cluster.group(deleteNodeObjects=False)
@@ -293,6 +305,7 @@ def test_a_machine_at_rest_is_asked_nothing(cluster):
     assert asked == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_a_lease_somebody_deleted_is_silence_only_when_it_stays_away(cluster):
     cluster.machine()
@@ -305,6 +318,7 @@ def test_a_lease_somebody_deleted_is_silence_only_when_it_stays_away(cluster):
     assert cluster.condition(cluster.fresh(claim), "MachineObservedOff") is None
 
 
+@pytest.mark.slow
 def test_the_slot_of_a_withdrawn_machine_that_is_not_ready_reports_draining_and_never_off_before_it_is(cluster):
     cluster.machine(stop_seconds=30, announce_shutdown=True)
     claim = cluster.ready()
@@ -317,6 +331,7 @@ def test_the_slot_of_a_withdrawn_machine_that_is_not_ready_reports_draining_and_
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-54")
 def test_a_slot_that_is_claimed_again_while_its_machine_announces_its_end_waits_until_it_is_off(cluster):
     cluster.machine(stop_seconds=40, announce_shutdown=True)
@@ -331,6 +346,7 @@ def test_a_slot_that_is_claimed_again_while_its_machine_announces_its_end_waits_
     assert cluster.fresh(second).status.attempt == 1
 
 
+@pytest.mark.slow
 def test_an_unwanted_machine_that_only_ever_said_not_ready_is_emptied_and_switched_off(cluster):
     cluster.machine()
     claim = cluster.ready()

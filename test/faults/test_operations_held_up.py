@@ -30,6 +30,7 @@ def made(cluster, kind):
 # --- a lock of another operation ------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-169")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_a_refused_lock_leaves_nothing_behind_but_a_word_and_the_operation_begins_when_it_ends(cluster, operation):
@@ -99,6 +100,7 @@ def test_a_job_that_waits_for_its_release_too_long_is_overdue_from_its_creation(
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-136", "CLAIM-161")
 def test_an_attempt_that_was_counted_before_a_death_is_not_counted_again(cluster):
     cluster.machine(boot_seconds=10)
@@ -152,6 +154,7 @@ def test_without_its_group_a_slots_claims_still_expire_supersede_each_other_and_
     assert (cluster.jobs(), cluster.commands()) == ([], [])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-39", "CLAIM-89")
 def test_a_machine_in_its_owners_hands_is_reported_so_and_left_alone_with_or_without_power(cluster):
     """Row 0, with a NodeReclaim as a person makes it."""
@@ -173,6 +176,7 @@ def test_a_machine_in_its_owners_hands_is_reported_so_and_left_alone_with_or_wit
 # --- shutdowns again and again --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-124", "CLAIM-140")
 def test_shutdowns_that_nobody_claimed_for_are_counted_on_the_slot_until_the_machine_is_off(cluster):
     cluster.machine(on=True, boot_seconds=10)
@@ -192,6 +196,7 @@ def test_shutdowns_that_nobody_claimed_for_are_counted_on_the_slot_until_the_mac
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_a_machine_that_keeps_coming_back_is_switched_off_six_times_an_hour_and_no_more(cluster):
     """Over all claims of the slot, and whoever switches it on."""
@@ -211,6 +216,7 @@ def test_a_machine_that_keeps_coming_back_is_switched_off_six_times_an_hour_and_
     assert not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-136", "CLAIM-138")
 def test_a_machine_that_is_spent_says_who_must_help_until_it_is_tried_again(cluster):
     cluster.machine(boot_seconds=10)
@@ -236,6 +242,7 @@ def test_a_machine_that_is_spent_says_who_must_help_until_it_is_tried_again(clus
 # --- control planes -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-186", "CLAIM-222")
 def test_a_control_plane_node_is_switched_off_only_when_that_is_allowed_and_its_object_stays(cluster):
     cluster.machine(boot_seconds=10)

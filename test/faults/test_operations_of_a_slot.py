@@ -28,6 +28,7 @@ def ended(cluster, claim, *phases):
 # --- the lock -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-171", "STATE-104", "STATE-106")
 def test_a_running_operation_has_the_lock_in_four_annotations_and_nobody_sees_it_run_out(cluster):
     """The Job takes four minutes, its node another three to be ready: longer than a lock lasts."""
@@ -51,6 +52,7 @@ def test_a_running_operation_has_the_lock_in_four_annotations_and_nobody_sees_it
     assert lock_of(cluster) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-107")
 @pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
 def test_a_successor_takes_the_lock_of_what_it_finds_running_and_keeps_it(cluster, kind):
@@ -79,6 +81,7 @@ def test_a_successor_takes_the_lock_of_what_it_finds_running_and_keeps_it(cluste
         assert lock_of(cluster) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
 @pytest.mark.parametrize(
     ("kind", "end"),
@@ -115,6 +118,7 @@ def test_whatever_ends_an_operation_gives_its_lock_back(cluster, kind, end):
     assert told[told.index(kind) + 1] is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-169", "STATE-105", "STATE-114", "STATE-115", "STATE-116", "STATE-117")
 @pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
 def test_a_refused_operation_leaves_nothing_behind_is_not_lost_and_asks_again_when_the_lock_ends(cluster, kind):
@@ -192,6 +196,7 @@ def owners(cluster, job):
     return [(entry["kind"], entry["name"], entry.get("controller", False)) for entry in references]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-152", "STATE-153", "STATE-154")
 def test_lifecycle_jobs_are_found_by_slot_claim_and_type_belong_to_their_claim_and_go_after_their_time(cluster):
     pod = {"image": "power", "ttlSecondsAfterFinished": 900}
@@ -237,6 +242,7 @@ def test_a_machine_is_ready_when_its_readiness_taints_are_gone_and_not_when_its_
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129")
 @pytest.mark.parametrize("stage", ["registration", "readiness"])
 def test_registration_and_readiness_have_a_time_limit_each_and_a_boot_past_it_is_undone(cluster, stage):
@@ -263,6 +269,7 @@ def test_registration_and_readiness_have_a_time_limit_each_and_a_boot_past_it_is
     assert cluster.fresh(again).status.attempt == 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-155", "STATE-130")
 def test_a_gate_that_gives_up_takes_our_own_cordon_off(cluster):
     """A cordoned node is out of the autoscaler's sight: left so, its machine would be paid for by nobody's decision."""
@@ -283,6 +290,7 @@ def test_a_gate_that_gives_up_takes_our_own_cordon_off(cluster):
 # --- shutdowns that do not land -----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139")
 def test_three_shutdown_jobs_that_do_not_land_are_followed_by_half_an_hour_of_rest_and_another_three(cluster):
     """One attempt for each Job and none for a look; the rest ends at its instant, without a look in between."""
@@ -314,6 +322,7 @@ def test_three_shutdown_jobs_that_do_not_land_are_followed_by_half_an_hour_of_re
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-94")
 def test_shutdowns_that_nobody_asked_for_are_counted_on_the_slot_until_its_machine_is_off(cluster):
     cluster.machine(on=True)
@@ -339,6 +348,7 @@ def made(cluster):
     return len([name for name in created if "-shutdown-" in name])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-140")
 def test_setting_the_counter_back_by_hand_ends_the_rest_at_once(cluster):
     cluster.machine()
@@ -372,6 +382,7 @@ def test_a_slot_is_looked_at_every_five_minutes_and_whenever_anything_is_written
 # --- a machine that is gone ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87", "STATE-37", "STATE-95", "STATE-96", "STATE-97")
 def test_a_machine_that_came_back_is_given_a_whole_boot_window_the_next_time(cluster):
     cluster.machine()
@@ -404,6 +415,7 @@ def off_since(cluster, claim):
     return said and said.last_transition_time
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-27")
 def test_a_slot_that_was_never_used_is_not_looked_at_all_the_time_while_its_machine_is_drained(cluster):
     cluster.machine(on=True)
@@ -419,6 +431,7 @@ def test_a_slot_that_was_never_used_is_not_looked_at_all_the_time_while_its_mach
 # --- the end of claims --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-163", "STATE-149")
 @pytest.mark.parametrize("own", [None, 240])
 def test_an_ended_claim_is_kept_for_an_hour_or_as_long_as_it_says(cluster, own):
@@ -448,6 +461,7 @@ def test_a_slot_that_is_deleted_ends_its_waiting_claim_and_takes_it_along(cluste
     assert cluster.commands() == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-26", "STATE-64", "STATE-145")
 @pytest.mark.parametrize("newest", ["pending", "ready"])
 def test_of_several_live_claims_the_newest_has_the_slot_and_the_others_end_superseded(cluster, newest):

@@ -36,6 +36,7 @@ def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cl
     assert at_rest(cluster)
 
 
+@pytest.mark.slow
 def test_restart_does_not_change_ready_off_reclaimed_or_scheduled_machines(cluster):
     slots = [cluster.machine(name) for name in ("claimed", "released", "reclaimed", "scheduled")]
     claims = [cluster.claim(name) for name in slots[:3]]

@@ -35,6 +35,7 @@ def tear_away(cluster, claim):
     cluster.start()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-128")
 @pytest.mark.parametrize("when", ["asked", "booting", "ready", "hung", "never joins"])
 def test_a_claim_torn_away_leaves_a_slot_that_switches_its_machine_off(cluster, when):
@@ -75,6 +76,7 @@ def test_a_claims_finalizer_that_somebody_takes_off_is_put_back_while_the_claim_
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_a_slots_finalizer_that_somebody_takes_off_is_put_back_while_something_is_owed(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -87,6 +89,7 @@ def test_a_slots_finalizer_that_somebody_takes_off_is_put_back_while_something_i
     assert cluster.phase(claim) == "gone"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text", ["", "{", "[]", '"x"', "5", '{"since": "soon"}', '{"paidAt": "2026-03-04T09:00:00Z"}', "{}"]
 )
@@ -104,6 +107,7 @@ def test_a_debt_that_cannot_be_read_is_one_until_a_shutdown_proves_the_opposite(
     assert debt(cluster) is None
 
 
+@pytest.mark.slow
 def test_a_debt_that_cannot_be_read_does_not_touch_a_machine_that_is_wanted(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -140,6 +144,7 @@ def test_its_owner_can_give_up_a_debt(cluster):
     cluster.until("off as far as we know", lambda: cluster.slot().status.phase == "off")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_a_group_and_a_slot_deleted_while_a_drain_is_held_up_still_drain_and_switch_off(cluster, deleted):
@@ -174,6 +179,7 @@ def test_a_slot_that_leaves_after_its_group_was_torn_away_is_switched_off_all_th
     assert cluster.phase(claim) == "gone"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-130")
 def test_what_never_worked_and_what_is_over_hangs_on_nothing_of_ours(cluster):
     cluster.machine()
@@ -191,6 +197,7 @@ def test_what_never_worked_and_what_is_over_hangs_on_nothing_of_ours(cluster):
     assert not cluster.get(Group, "empty").metadata.finalizers
 
 
+@pytest.mark.slow
 def test_objects_of_an_earlier_version_are_kept_and_cleaned(cluster):
     """It put finalizers on with the first pass, and wrote no debt on slots."""
     cluster.machine()
@@ -226,6 +233,7 @@ def test_a_deleted_namespace_still_has_its_exit(cluster):
     assert cluster.power() == "up"
 
 
+@pytest.mark.slow
 def test_a_succeeded_shutdown_job_that_is_swept_at_once_has_paid_all_the_same(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -239,6 +247,7 @@ def test_a_succeeded_shutdown_job_that_is_swept_at_once_has_paid_all_the_same(cl
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_a_claim_that_goes_before_its_shutdown_was_recorded_leaves_the_slot_paid_for_it(cluster):
     cluster.group(deleteNodeObjects=False)
     cluster.machine()

@@ -13,7 +13,7 @@ from lab.process import LEASE
 
 from homelab_api.core import Lease
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(240), pytest.mark.slow]
 
 
 @pytest.fixture

@@ -80,7 +80,7 @@ def failures_of_three(story, choose):
 @pytest.mark.requirement("STATE-11", "FAULT-1", "FIELD-79")
 @pytest.mark.parametrize("fault", Fault, ids=lambda fault: fault.name.lower())
 @pytest.mark.parametrize("story", STORIES, ids=str)
-@pytest.mark.matrix
+@pytest.mark.matrix(short=3)
 def test_an_operator_broken_at_any_write_ends_where_a_clean_run_ends(story, fault):
     world = VirtualWorld()
     clean = recorded(world, story, times=1)
@@ -91,6 +91,7 @@ def test_an_operator_broken_at_any_write_ends_where_a_clean_run_ends(story, faul
     assert failures(world, story, clean, chosen, at_once=1) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", KILLS, ids=lambda fault: fault.name.lower())
 @pytest.mark.parametrize("story", DRIVEN, ids=str)
 @pytest.mark.matrix
@@ -106,6 +107,7 @@ def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean
     assert failures_of_three(story, lambda clean: two_kills_and_another(plans(clean, Fault, reports=False))) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-1")
 @pytest.mark.any_control_plane
 @pytest.mark.parametrize("story", STORIES, ids=str)
@@ -132,6 +134,7 @@ def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_
     assert failures_of_three(story, of_reclaims) == []
 
 
+@pytest.mark.slow
 @pytest.mark.any_control_plane
 @pytest.mark.parametrize(
     "story",

@@ -20,6 +20,7 @@ SEED = os.environ.get("FAULTS_SEED", "0")
 SAMPLE = stories.OF_CLUSTER_API[sum(SEED.encode()) % 5 :: 5]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-50")
 @pytest.mark.parametrize("story", SAMPLE, ids=str)
 def test_a_manager_that_breaks_at_a_write_ends_where_a_clean_run_ends(story):

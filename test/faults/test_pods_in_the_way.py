@@ -12,6 +12,7 @@ pytestmark = pytest.mark.faults
 MANAGER = "*homelab:manager"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-80")
 @pytest.mark.parametrize("kind", ["unmanaged", "held by a finalizer"])
 def test_a_pod_whose_containers_have_ended_does_not_hold_a_drain_up(cluster, kind):
@@ -90,6 +91,7 @@ def test_a_drain_without_force_goes_on_over_pods_whose_eviction_is_refused(clust
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_refused_eviction_keeps_nobody_else_on_the_node(cluster):
     cluster.group(drain={"timeout": "3m", "force": True})
@@ -105,6 +107,7 @@ def test_one_refused_eviction_keeps_nobody_else_on_the_node(cluster):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 def test_a_pod_whose_end_hangs_is_named_and_holds_the_drain_no_longer_than_its_limit(cluster):
     """Its kubelet does not end it: deletion was accepted, and nothing follows."""
     cluster.group(drain={"timeout": "3m", "force": True})

@@ -43,6 +43,7 @@ def silent_about(words, cluster, claim):
     return [place for place, said in places.items() if words not in str(said)]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-2")
 @pytest.mark.parametrize(
     ("command", "waiting", "reason"),
@@ -70,6 +71,7 @@ def test_the_reason_is_said_at_once_and_the_verdict_comes_with_the_end(cluster, 
     assert command not in commands_of_jobs(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-3")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_a_wrong_command_is_told_in_the_words_of_the_runtime(cluster, command):
@@ -113,6 +115,7 @@ def test_the_job_by_which_a_machine_leaves_says_why_too(cluster, trouble, state)
     assert ": not there), and so did 2 before it" in explanation(cluster)
 
 
+@pytest.mark.slow
 def test_a_shutdown_job_that_the_manager_has_to_end_keeps_its_reason(cluster):
     begin(cluster, "off", image_missing=True)
     (job,) = (job for job in cluster.jobs() if not job.finished)

@@ -45,6 +45,7 @@ def test_a_suspect_pool_says_so_and_is_itself_again_when_half_are_back(cluster, 
     assert all(cluster.phase(dark[name]) == "ready" for name in NAMES[:3])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-220")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_what_a_suspect_pool_holds_up_goes_one_by_one_after_its_wait_and_wishes_are_not_held_up(
@@ -83,6 +84,7 @@ def cut(cluster, count):
     return claims
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-221", "FIELD-146")
 def test_when_half_are_back_the_others_have_a_whole_grace_to_follow(cluster):
     claims = cut(cluster, 6)
@@ -98,6 +100,7 @@ def test_when_half_are_back_the_others_have_a_whole_grace_to_follow(cluster):
     assert ended(cluster, claims) == ["m5"], "the one that never came back is gone in the end"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-220", "FIELD-146")
 def test_ends_are_paced_whoever_wakes_the_claims(cluster):
     claims = cut(cluster, 5)

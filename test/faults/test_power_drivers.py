@@ -38,6 +38,7 @@ def shutdown_jobs(cluster):
     return [name for name in made if "shutdown" in name]
 
 
+@pytest.mark.slow
 def test_a_machine_is_switched_on_and_off_through_its_bmc(driven):
     claim = driven.ready()
     driven.run(60)
@@ -46,6 +47,7 @@ def test_a_machine_is_switched_on_and_off_through_its_bmc(driven):
     assert commands_of_jobs(driven) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("code", sorted(SENT_NOTHING))
 def test_a_boot_whose_driver_sent_nothing_owes_no_shutdown_and_says_why(driven, code):
@@ -60,6 +62,7 @@ def test_a_boot_whose_driver_sent_nothing_owes_no_shutdown_and_says_why(driven, 
     assert shutdown_jobs(driven) == []
 
 
+@pytest.mark.slow
 def test_a_boot_whose_command_was_not_proven_is_reversed(driven):
     says(driven, "on", 14, "not proven: its device still says off", sends=1)
     claim = driven.claim()
@@ -68,6 +71,7 @@ def test_a_boot_whose_command_was_not_proven_is_reversed(driven):
     assert commands_of_jobs(driven) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("pod_is_there", [True, False])
 def test_a_new_leader_believes_the_pod_and_without_it_the_debt_stands(driven, pod_is_there):
@@ -85,6 +89,7 @@ def test_a_new_leader_believes_the_pod_and_without_it_the_debt_stands(driven, po
     assert len(shutdown_jobs(driven)) == (0 if pod_is_there else 1)
 
 
+@pytest.mark.slow
 def test_a_withdrawn_boot_whose_driver_nobody_heard_is_reversed(driven):
     """It ended without a command, and its pod went with its Job before anybody could read that."""
     says(driven, "on", 13, "refused: stopped before a command was sent", seconds=0.5)
@@ -132,6 +137,7 @@ def test_shutdowns_that_fail_say_what_the_driver_said_last(driven):
     assert len(shutdown_jobs(driven)) == 3
 
 
+@pytest.mark.slow
 def test_a_machine_that_boots_slowly_has_the_whole_time_of_its_job_though_that_returned_at_once(driven):
     driven.behave("m", boot_seconds=380)
     claim = driven.claim()
@@ -149,6 +155,7 @@ def redirected(cluster, form, way):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-157")
 @pytest.mark.parametrize("form", ["driver", "script"])
 @pytest.mark.parametrize("way", ["on", "off"])
@@ -176,6 +183,7 @@ def test_a_job_does_what_its_slot_says_when_it_is_released(cluster, form, way, k
     assert cluster.commands("other") == [way]
 
 
+@pytest.mark.slow
 def test_a_device_has_a_moment_between_two_jobs(driven):
     driven.machine("n", slot=by_redfish("n"))
     driven.claim("m")
@@ -211,6 +219,7 @@ def test_a_question_whose_pod_cannot_start_says_why(driven):
     driven.until("said", lambda: "cannot start: ImagePullBackOff" in str(driven.slot().status.conditions), within=10)
 
 
+@pytest.mark.slow
 def test_what_the_device_said_is_a_condition_and_it_is_asked_again_after_five_minutes(driven):
     driven.until("reported", lambda: power_said(driven) == ("Unknown", "NotAsked"), within=30)
     claim = driven.ready()
@@ -268,6 +277,7 @@ def test_a_slot_without_a_device_that_knows_answers_at_once(cluster):
 # --- ends in the middle ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wish", [1, 4, 5, 6], ids=["asking", "before the command", "after it", "looking"])
 @pytest.mark.parametrize("way", ["on", "off"])
 def test_a_pod_killed_between_any_two_lines_of_its_driver_leaves_no_machine_on(driven, way, wish):
@@ -282,6 +292,7 @@ def test_a_pod_killed_between_any_two_lines_of_its_driver_leaves_no_machine_on(d
     assert commands_of_jobs(driven).count("on") <= 1, "one power-on per claim"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wish", [4, 6, 10, 12])
 def test_a_pod_killed_between_the_steps_of_a_sequence_leaves_no_machine_on(cluster, wish):
     step = by_redfish("m")["power"]
@@ -306,6 +317,7 @@ def test_a_machine_that_was_on_already_and_does_not_come_may_hang(driven):
     driven.until("off", lambda: at_rest(driven), within=600)
 
 
+@pytest.mark.slow
 def test_an_owner_who_takes_the_machine_before_it_would_be_cut_keeps_it(cluster):
     """The system ignores the request to go; the cut would follow a minute later."""
     device = by_redfish("m")
@@ -350,6 +362,7 @@ def test_a_driver_needs_no_registry_where_the_manager_runs(driven):
     assert pod["containers"][0]["imagePullPolicy"] == "IfNotPresent"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pod_takes", "waited"), [(10, 10), (600, 30)])
 def test_pods_that_are_deleted_at_the_limit_have_their_grace_and_no_more_than_half_a_minute(driven, pod_takes, waited):
     driven.group(drain={"timeout": "20s"})

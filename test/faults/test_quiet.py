@@ -9,6 +9,7 @@ from homelab_autoscaler.settings import Settings
 pytestmark = pytest.mark.faults
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
 def test_in_thirty_idle_minutes_with_heartbeats_nothing_is_written(cluster):
     """A machine that serves, one that is off, one that failed and one that never was: kubelets renew, nobody acts."""
@@ -52,6 +53,7 @@ def test_when_the_window_has_passed_the_slot_says_so_and_that_is_the_only_write(
         assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.slow
 def test_claims_that_are_over_cost_no_pass_when_their_slot_changes_and_are_collected_all_the_same(cluster):
     """Else a machine's owner waits the longer, the more often it was claimed in the last hour."""
     cluster.machine()

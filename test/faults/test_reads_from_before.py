@@ -9,7 +9,7 @@ from virtual.rest import at_rest
 
 from kube_sandbox.apiserver import Fault
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
 OPERATOR = "system:serviceaccount:homelab:*"
 KINDS = ["nodeclaims", "jobs", "infra.homecluster.dev/nodes", "/nodes", "*"]
 

@@ -13,7 +13,7 @@ from virtual.rest import at_rest
 
 from homelab_api.v2alpha1 import NodeReclaim
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.slow]
 
 TTL = 3600.0
 

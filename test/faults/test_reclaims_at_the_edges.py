@@ -47,6 +47,7 @@ def lead_from_it(cluster):
     cluster.restart()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-21")
 @pytest.mark.usefixtures("claim")
 def test_the_manager_clears_its_own_node_and_goes_last(cluster):
@@ -59,6 +60,7 @@ def test_the_manager_clears_its_own_node_and_goes_last(cluster):
     assert cluster.get(NodeReclaim, "m").status.phase == "Held"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
     "unfit",
@@ -93,6 +95,7 @@ def test_a_reclaim_by_hand_of_that_node_ejects_when_the_manager_has_another(clus
     cluster.until("cleared", lambda: cluster.get(Pod, "manager") is None, within=70)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-18")
 def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, claim):
     pod(cluster, "slow", 600, terminationGracePeriodSeconds=600)
@@ -102,6 +105,7 @@ def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, cla
     cluster.until("gone", lambda: cluster.get(Pod, "slow") is None, within=5)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-32")
 def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     assert config(cluster) is not None
@@ -110,6 +114,7 @@ def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     cluster.until("no trace", lambda: config(cluster) is None, within=30)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("written", ["/nodes/node-m", "/configmaps/"])

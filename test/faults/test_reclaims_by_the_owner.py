@@ -49,6 +49,7 @@ def held(cluster):
     return found is not None and found.status.phase == "Held"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_a_request_of_the_owner_clears_the_machine_and_leaves_it_on(workstation):
     cluster = workstation
@@ -66,6 +67,7 @@ def test_a_request_of_the_owner_clears_the_machine_and_leaves_it_on(workstation)
     assert cluster.power() == "up"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-29", "RECLAIM-40")
 def test_a_machine_that_is_given_back_serves_again_without_having_been_off(workstation):
     cluster = workstation
@@ -83,6 +85,7 @@ def test_a_machine_that_is_given_back_serves_again_without_having_been_off(works
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-23")
 def test_the_schedule_of_a_reclaimed_machine_is_switched_off_once_and_says_how_it_comes_back(workstation):
     cluster = workstation
@@ -108,6 +111,7 @@ def test_the_schedule_of_a_reclaimed_machine_is_switched_off_once_and_says_how_i
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-41")
 def test_whose_program_still_runs_is_ejected_again_and_returns_later_each_time(workstation):
     cluster = workstation
@@ -140,6 +144,7 @@ def test_a_return_in_which_the_manager_dies_is_counted_all_the_same(workstation)
     assert cluster.sm().status.reclaim.returns == 1
 
 
+@pytest.mark.slow
 def test_who_gives_the_machine_back_themselves_need_not_wait_the_next_time(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -156,6 +161,7 @@ def test_who_gives_the_machine_back_themselves_need_not_wait_the_next_time(works
         assert cluster.until("back", lambda: reclaim(cluster) is None, within=600) < 15
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-49")
 def test_git_gives_nothing_back_that_a_hand_took(workstation):
     cluster = workstation
@@ -171,6 +177,7 @@ def test_git_gives_nothing_back_that_a_hand_took(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-54")
 def test_who_presses_the_button_of_their_own_machine_keeps_it(workstation):
     cluster = workstation
@@ -186,6 +193,7 @@ def test_who_presses_the_button_of_their_own_machine_keeps_it(workstation):
     assert cluster.commands() == ["on", "off", "on"]  # the last by hand
 
 
+@pytest.mark.slow
 def test_who_presses_the_button_keeps_the_machine_though_its_node_does_not_get_ready(workstation, monkeypatch):
     cluster = workstation
     cluster.unclaim(cluster.ready())
@@ -275,6 +283,7 @@ def going_off(cluster):
     ask(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-7", "RECLAIM-36")
 @pytest.mark.parametrize(
     "reached",
@@ -317,6 +326,7 @@ def asked(cluster):
     return names.ANNOTATION_RECLAIM_REQUESTED in cluster.node().metadata.annotations
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-26")
 def test_who_asks_again_gets_the_machine_once_and_keeps_it(workstation):
     cluster = workstation
@@ -337,6 +347,7 @@ def test_who_asks_again_gets_the_machine_once_and_keeps_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-50")
 def test_who_asks_while_the_machine_returns_has_it(workstation):
     cluster = workstation
@@ -354,6 +365,7 @@ def test_who_asks_while_the_machine_returns_has_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-50")
 def test_who_gives_the_machine_back_while_it_is_cleared_has_it_cleared_and_returned(workstation):
     cluster = workstation
@@ -394,6 +406,7 @@ def test_nothing_that_a_request_says_keeps_it_from_being_followed(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-27")
 def test_who_opts_out_while_the_machine_is_cleared_still_gets_it(workstation):
     cluster = workstation
@@ -407,6 +420,7 @@ def test_who_opts_out_while_the_machine_is_cleared_still_gets_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-8")
 def test_a_request_that_the_caches_do_not_show_keeps_the_machine_on(workstation):
     cluster = workstation
@@ -440,6 +454,7 @@ def test_a_slot_that_is_deleted_while_its_owner_asks_leaves_them_the_machine(wor
     assert not [taint for taint in cluster.node().spec.taints if taint.key.startswith(names.GROUP)]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-27")
 def test_a_schedule_that_is_deleted_while_the_machine_is_cleared_leaves_it_with_its_owner(cluster):
     cluster.machine()
@@ -456,6 +471,7 @@ def test_a_schedule_that_is_deleted_while_the_machine_is_cleared_leaves_it_with_
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-29")
 def test_a_new_node_object_of_a_held_machine_is_closed_as_well(workstation):
     cluster = workstation
@@ -473,6 +489,7 @@ def test_a_new_node_object_of_a_held_machine_is_closed_as_well(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 def test_a_power_job_that_comes_after_the_machine_was_cleared_goes_too(workstation):
     cluster = workstation
     cluster.ready()
@@ -489,6 +506,7 @@ def test_a_power_job_that_comes_after_the_machine_was_cleared_goes_too(workstati
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-39")
 def test_a_reclaim_that_is_older_than_its_slot_holds_it_from_the_first_moment(cluster):
     cluster.machine(on=True, declare=False)
@@ -515,6 +533,7 @@ def test_a_request_on_a_control_plane_node_is_refused_and_taken_off(workstation)
     assert "NodeProtected" in cluster.reasons("node-m")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-31")
 def test_the_agent_is_where_a_machine_may_be_asked_for_and_nowhere_else(workstation):
     cluster = workstation
@@ -603,6 +622,7 @@ def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-57")
 def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
     cluster = workstation
@@ -638,6 +658,7 @@ def test_a_machine_that_was_on_before_its_window_stays_on_after_it(workstation, 
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 def test_a_machine_that_a_window_took_over_in_vain_is_still_its_owners(workstation):
     cluster = workstation
     cluster.in_loop(lambda: cluster.at("m").press_button())

@@ -11,7 +11,7 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
 
 class Nth:

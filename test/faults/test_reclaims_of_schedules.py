@@ -62,6 +62,7 @@ def shutting_down(cluster):
     cluster.until("in its grace", lambda: cluster.sm().status.phase == "ShuttingDown")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-22")
 @pytest.mark.parametrize("reached", [waiting, active, shutting_down], ids=lambda reached: reached.__name__)
 def test_whether_its_machine_waits_serves_or_leaves_the_schedule_ends_switched_off_at_once(workstation, reached):
@@ -79,6 +80,7 @@ def test_whether_its_machine_waits_serves_or_leaves_the_schedule_ends_switched_o
     assert any("process-match: steam" in entry.message for entry in told)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-24")
 def test_the_next_window_does_not_take_the_machine_again(workstation):
     cluster = workstation
@@ -106,6 +108,7 @@ def test_who_enables_the_schedule_outside_its_window_has_it_waiting_for_the_next
     assert serves(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-6")
 @pytest.mark.parametrize("said", ["false", "True", "1", ""])
 def test_anything_but_the_literal_true_is_no_request(workstation, said):
@@ -117,6 +120,7 @@ def test_anything_but_the_literal_true_is_no_request(workstation, said):
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-16")
 def test_a_request_on_one_machine_takes_no_other(workstation):
     cluster = workstation

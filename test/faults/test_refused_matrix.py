@@ -319,6 +319,7 @@ def given_back_by_its_owner(cluster):
     cluster.client.delete(NodeReclaim, "m", "lab")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-166")
 @pytest.mark.parametrize("case", cases(), ids=str)
 @pytest.mark.matrix

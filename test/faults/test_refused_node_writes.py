@@ -19,6 +19,7 @@ def frozen(cluster, *verbs, code=403):
         cluster.plane.server.faults.add(fault)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 500])
 def test_a_gate_whose_writes_are_refused_ends_at_its_time_with_the_servers_words(cluster, code):

@@ -41,6 +41,7 @@ def held(cluster):
     return {c.type for c in cluster.slot().status.conditions if c.status == "True"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
 def test_a_boot_whose_pod_is_refused_says_so_within_half_a_minute_and_is_tried_again_until_it_heals(cluster, words):
     cluster.machine()
@@ -70,6 +71,7 @@ def test_a_boot_whose_pod_is_refused_says_so_within_half_a_minute_and_is_tried_a
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 def test_a_boot_whose_pods_are_refused_to_its_deadline_is_no_failed_boot_and_owes_nothing(cluster, words):
     cluster.machine()
     refuse_pods(cluster, words)
@@ -104,6 +106,7 @@ def test_a_claim_withdrawn_while_its_pods_are_refused_ends_without_any_command(c
     assert refused(cluster.slot()) == ""
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
 @pytest.mark.parametrize("asked", ["by a claim's end", "by nobody's claim"])
 @pytest.mark.matrix

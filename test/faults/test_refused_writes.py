@@ -39,6 +39,7 @@ def said(obj):
     return (found.reason, found.message) if found is not None and found.status == "True" else None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-158")
 @pytest.mark.parametrize("way", WAYS)
 def test_a_boot_whose_job_is_refused_says_so_at_once_and_heals(cluster, refuser, way):
@@ -75,6 +76,7 @@ def test_a_boot_that_was_refused_to_its_deadline_names_the_refusal_and_is_no_fai
     assert cluster.slot().status.last_claim.streak_at is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-168")
 @pytest.mark.parametrize("withdrawn", [False, True])
 @pytest.mark.parametrize("request_", [JOBS, FINALIZER], ids=["job", "finalizer"])
@@ -97,6 +99,7 @@ def test_a_boot_that_never_had_a_job_owes_no_shutdown(cluster, refuser, request_
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-159")
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.matrix

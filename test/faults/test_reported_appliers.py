@@ -34,6 +34,7 @@ class Applier:
             waited += every
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-120", "FIELD-124")
 @pytest.mark.parametrize("every", [1, 30])
 @pytest.mark.parametrize("prune", [False, True], ids=["keeps annotations", "removes unknown annotations"])
@@ -51,6 +52,7 @@ def test_a_whole_life_under_self_heal_is_a_life_without_it(cluster, prune, every
     assert cluster.get(Group, "pool").metadata.generation <= 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-16", "FIELD-123")
 def test_what_git_leaves_out_is_filled_once_and_never_changes_again(cluster):
     cluster.client.create_json(Group, {"metadata": {"name": "least", "namespace": "lab"}, "spec": {}}, "lab")
@@ -64,6 +66,7 @@ def test_what_git_leaves_out_is_filled_once_and_never_changes_again(cluster):
     assert cluster.slot().metadata.generation == cluster.get(Group, "least").metadata.generation == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-6", "STATE-5", "FIELD-121")
 @pytest.mark.parametrize("wish", ["on", "off"])
 def test_a_power_wish_of_an_older_version_in_git_moves_no_machine(cluster, wish):

@@ -7,6 +7,7 @@ from homelab_api.v2alpha1 import Call
 DEADLINE = 900.0  # of a claim that the provider makes for a pool without a provision time of its own
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-134", "STATE-92", "FIELD-33")
 def test_a_machine_that_always_needs_a_little_longer_than_it_may_is_tried_three_times_and_rests(cluster):
     cluster.machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
@@ -19,6 +20,7 @@ def test_a_machine_that_always_needs_a_little_longer_than_it_may_is_tried_three_
     assert cluster.commands() == ["on", "off"] * 6, "after its rest the slot gets another streak, and not before"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-114", "FIELD-35")
 @pytest.mark.parametrize("boots_in", [150.0, 385.0])
 @pytest.mark.parametrize("script_takes", [0.0, 140.0, 290.0])
@@ -36,6 +38,7 @@ def test_a_script_that_returns_at_once_gives_its_machine_as_much_time_as_one_tha
     assert len(cluster.claims()) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-114")
 def test_the_time_of_a_slots_own_startup_job_counts_for_its_machines_registration(cluster):
     cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
@@ -59,6 +62,7 @@ def test_the_wait_for_a_node_goes_on_where_it_was_when_the_manager_is_killed(clu
     assert cluster.fresh(claim).status.message == "node node-m did not register within 6m30s"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-115", "STATE-127", "FIELD-34")
 def test_a_slow_machine_boots_within_the_time_that_its_pool_says(cluster):
     cluster.group(maxNodeProvisionTime="25m")
@@ -71,6 +75,7 @@ def test_a_slow_machine_boots_within_the_time_that_its_pool_says(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-126", "FIELD-36")
 def test_a_pool_whose_machines_never_get_ready_never_has_more_of_them_on_than_asked_for(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
@@ -94,6 +99,7 @@ def test_a_pool_whose_machines_never_get_ready_never_has_more_of_them_on_than_as
     assert all(cluster.power(f"m{number}") == "off" for number in range(4)), "no failed boot is left running"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_a_machine_that_joins_long_after_its_claim_was_collected_is_cordoned_and_switched_off(cluster):
     cluster.machine(boot_seconds=60)
@@ -113,6 +119,7 @@ def test_a_machine_that_joins_long_after_its_claim_was_collected_is_cordoned_and
     assert writes
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-84", "FAULT-50", "FIELD-38")
 @pytest.mark.parametrize("late", [-3, -2, -1.5, -1, -0.5, 0, 0.5, 1, 3])
 def test_a_boot_that_ends_at_its_deadline_has_one_verdict(cluster, late):
@@ -131,6 +138,7 @@ def test_a_boot_that_ends_at_its_deadline_has_one_verdict(cluster, late):
         assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-68", "FAULT-52", "FIELD-39")
 @pytest.mark.parametrize("before", [0.2, 1, 2])
 def test_a_claim_deleted_just_before_its_node_joins_leaves_no_node_and_no_running_machine(cluster, before):

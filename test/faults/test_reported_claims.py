@@ -10,6 +10,7 @@ from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox import resources
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-139", "FIELD-40")
 def test_a_deletion_that_cannot_proceed_says_why_and_pauses_between_streaks(cluster):
     cluster.machine()
@@ -58,6 +59,7 @@ def test_a_claim_whose_startup_pod_never_ran_ends_although_no_machine_ever_came(
     assert all(job.finished for job in cluster.jobs())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-181", "STATE-102", "FAULT-63", "FIELD-43")
 @pytest.mark.parametrize("stopped", [False, True], ids=["seen", "while the operator was away"])
 def test_a_ready_machine_whose_node_was_deleted_by_force_is_switched_off_after_one_boot_window(cluster, stopped):
@@ -79,6 +81,7 @@ def test_a_ready_machine_whose_node_was_deleted_by_force_is_switched_off_after_o
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-109", "FIELD-42")
 def test_a_finalizer_taken_off_by_hand_skips_no_power_off(cluster):
     cluster.machine()
@@ -90,6 +93,7 @@ def test_a_finalizer_taken_off_by_hand_skips_no_power_off(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-50", "STATE-39", "FIELD-44")
 def test_a_deleted_claim_whose_machine_is_off_and_forgotten_needs_no_human(cluster):
     cluster.machine()
@@ -105,6 +109,7 @@ def test_a_deleted_claim_whose_machine_is_off_and_forgotten_needs_no_human(clust
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-97", "STATE-65", "STATE-93", "STATE-137", "FAULT-46", "FIELD-45")
 def test_a_shutdown_script_that_says_yes_and_does_nothing_releases_no_claim(cluster):
     cluster.machine()
@@ -121,6 +126,7 @@ def test_a_shutdown_script_that_says_yes_and_does_nothing_releases_no_claim(clus
     assert cluster.commands().count("off") == 3
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-213", "FIELD-126")
 def test_without_the_operator_a_claim_is_freed_by_the_documented_annotation_once_it_runs_again(cluster):
     cluster.machine(boot_seconds=20)
@@ -138,6 +144,7 @@ def test_without_the_operator_a_claim_is_freed_by_the_documented_annotation_once
     assert last.reason == "Abandoned"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
 def test_a_slot_deleted_with_its_machine_on_goes_last(cluster):
     cluster.machine()
@@ -151,6 +158,7 @@ def test_a_slot_deleted_with_its_machine_on_goes_last(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-113", "FIELD-127")
 def test_deleting_the_kind_of_claims_switches_their_machines_off_before_it_goes(cluster):
     cluster.machine("a")

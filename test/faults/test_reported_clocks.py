@@ -10,6 +10,7 @@ HOUR = timedelta(hours=1)
 DECADE = timedelta(days=3650)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-66")
 @pytest.mark.parametrize("skew", [-30 * 86400, 30 * 86400])
 def test_a_machine_whose_own_clock_is_a_month_off_boots_serves_and_goes_like_any_other(cluster, skew):
@@ -41,6 +42,7 @@ JUMPS = [
 
 @pytest.mark.parametrize(("by", "back_after"), JUMPS)
 class TestJumpsOfTheOperatorsClock:
+    @pytest.mark.slow
     @pytest.mark.requirement("CLAIM-125", "FAULT-118")
     def test_never_end_a_ready_machine(self, cluster, by, back_after):
         for name in "abc":
@@ -52,6 +54,7 @@ class TestJumpsOfTheOperatorsClock:
         assert [cluster.phase(claim) for claim in claims] == ["ready"] * 3
         assert all(cluster.commands(name) == ["on"] for name in "abc")
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-119")
     def test_do_not_cost_a_boot(self, cluster, by, back_after):
         cluster.machine()
@@ -61,6 +64,7 @@ class TestJumpsOfTheOperatorsClock:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300, step=5)
         assert cluster.commands() == ["on"]
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-119")
     def test_do_not_save_a_machine_that_never_joins(self, cluster, by, back_after):
         cluster.machine(join_refused=True)
@@ -71,6 +75,7 @@ class TestJumpsOfTheOperatorsClock:
         cluster.until("off", lambda: cluster.power() == "off", within=900, step=5)
         assert cluster.commands() == ["on", "off"]
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-120", "FIELD-144")
     def test_neither_hasten_a_drain_nor_hold_it_up(self, cluster, by, back_after):
         cluster.machine()
@@ -86,6 +91,7 @@ class TestJumpsOfTheOperatorsClock:
         cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300, step=5)
         assert cluster.commands() == ["on", "off"]
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-120")
     def test_leave_no_lock_behind_that_outlives_its_window(self, cluster, by, back_after):
         cluster.machine()
@@ -130,6 +136,7 @@ def test_a_drain_whose_taint_bears_a_time_to_come_ends_all_the_same(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-35", "FIELD-136", "FIELD-137")
 def test_ten_settled_slots_and_their_heartbeats_cause_no_write_in_half_an_hour(cluster):
     for number in range(10):
@@ -147,6 +154,7 @@ def test_ten_settled_slots_and_their_heartbeats_cause_no_write_in_half_an_hour(c
     assert made <= 10 * 2 * (1800 / cluster.settings.idle_resync) * 2.5
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87", "CLAIM-125", "STATE-101", "FIELD-149")
 @pytest.mark.parametrize("restarts", [False, True])
 def test_waits_end_when_their_objects_say_however_often_the_operator_restarts(cluster, restarts):

@@ -22,6 +22,7 @@ def locked(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
 @pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
 def test_a_lock_whose_owner_is_gone_is_taken_over_when_it_ends_and_not_before(cluster, kind):
@@ -69,6 +70,7 @@ def test_a_shutdown_that_is_called_off_takes_its_cordon_back_before_its_lock(clu
     assert locked(cluster) == set()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-89")
 @pytest.mark.parametrize("change", ["claimed again", "still unwanted"])
 def test_an_operator_that_died_after_its_cordon_knows_that_the_cordon_is_its_own(cluster, change):
@@ -123,6 +125,7 @@ def test_a_foreign_cordon_that_stays_fails_the_boot_and_is_not_lifted_by_it(clus
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-92")
 @pytest.mark.parametrize("drained", [False, True])
 def test_a_person_may_cordon_and_drain_a_ready_machine_and_nothing_of_ours_interferes(cluster, drained):
@@ -145,6 +148,7 @@ def test_a_person_may_cordon_and_drain_a_ready_machine_and_nothing_of_ours_inter
     assert cluster.slot().status.phase == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-79", "FIELD-93")
 def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     cluster.machine()
@@ -165,6 +169,7 @@ def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_a_node_object_that_is_kept_comes_back_without_our_marks(cluster):
     cluster.group(deleteNodeObjects=False)
@@ -184,6 +189,7 @@ def test_a_node_object_that_is_kept_comes_back_without_our_marks(cluster):
     assert names.ANNOTATION_CORDONED_BY not in node.metadata.annotations
 
 
+@pytest.mark.slow
 def test_a_kubelet_that_runs_without_a_node_object_fails_one_boot_and_serves_the_next(cluster):
     cluster.machine(on=True)
     cluster.until("it joins", lambda: cluster.node() is not None)
@@ -199,6 +205,7 @@ def test_a_kubelet_that_runs_without_a_node_object_fails_one_boot_and_serves_the
     assert [str(entry.phase) for entry in cluster.claims() if entry.live] == ["ready"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-39", "FIELD-95")
 def test_pods_of_a_dead_machine_with_a_full_budget_do_not_hold_its_claim(cluster):
     cluster.machine()
@@ -212,6 +219,7 @@ def test_pods_of_a_dead_machine_with_a_full_budget_do_not_hold_its_claim(cluster
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
 @pytest.mark.parametrize("force", [True, False])
 @pytest.mark.parametrize("what", ["claim", "slot"])
@@ -233,6 +241,7 @@ def test_a_budget_that_never_allows_an_eviction_holds_a_machine_no_longer_than_t
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-97")
 def test_an_api_error_during_a_drain_is_no_drain_that_is_done(cluster):
     cluster.machine()

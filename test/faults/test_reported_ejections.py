@@ -39,6 +39,7 @@ def deletes(cluster, pod):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-20", "FIELD-182")
 def test_nobody_is_told_that_a_machine_is_off_which_was_cleared_and_runs_on(cluster):
     cluster.machine(slot={"killIfCommands": ["steam"]})
@@ -56,6 +57,7 @@ def test_nobody_is_told_that_a_machine_is_off_which_was_cleared_and_runs_on(clus
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-183")
 def test_a_pod_has_a_second_for_its_mounts_and_is_gone_when_its_kubelet_says_so(cluster):
     cluster.machine(slot={"killIfCommands": ["steam"]})
@@ -82,6 +84,7 @@ def test_a_pod_whose_kubelet_hangs_goes_without_a_grace_only_ten_seconds_after_i
     assert second[0] - first[0] >= 11
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-185")
 def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_says_anew(cluster):
     cluster.group(deleteNodeObjects=False)
@@ -102,6 +105,7 @@ def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_s
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-19")
 def test_how_long_a_pod_may_outstay_its_end_is_a_setting(cluster):
     cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})

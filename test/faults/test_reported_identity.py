@@ -11,6 +11,7 @@ from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox.kubelet.node_agent import NodeSpec
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-210", "FIELD-21")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_a_machine_that_ran_before_its_slot_existed_is_adopted_or_switched_off_by_the_stated_rule(cluster, adopt):
@@ -31,6 +32,7 @@ def test_a_machine_that_ran_before_its_slot_existed_is_adopted_or_switched_off_b
         assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-90", "FIELD-16")
 @pytest.mark.parametrize("foreign", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
 def test_a_node_of_nobody_answers_no_group_whatever_its_provider_id_and_pods_still_get_a_machine(cluster, foreign):
@@ -41,6 +43,7 @@ def test_a_node_of_nobody_answers_no_group_whatever_its_provider_id_and_pods_sti
     assert cluster.increase()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-14")
 def test_every_instance_is_named_by_its_nodes_own_id_and_finds_its_group(cluster):
     cluster.machine("a", provider_id="k3s://node-a")
@@ -55,6 +58,7 @@ def test_every_instance_is_named_by_its_nodes_own_id_and_finds_its_group(cluster
     assert all(pool.group_of(NodeRef(one, one)) is not None for one in ids)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_a_machine_that_is_refused_by_the_cluster_is_told_apart_from_one_that_never_came_on(cluster):
     cluster.machine(join_refused=True)
@@ -65,6 +69,7 @@ def test_a_machine_that_is_refused_by_the_cluster_is_told_apart_from_one_that_ne
     assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-99")
 def test_a_second_machine_under_the_same_name_makes_nobody_believe_that_the_first_is_off(cluster):
     cluster.machine()
@@ -81,6 +86,7 @@ def test_a_second_machine_under_the_same_name_makes_nobody_believe_that_the_firs
     assert cluster.node() is not None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-64", "FIELD-100")
 @pytest.mark.parametrize("kept", [False, True])
 def test_a_node_left_by_an_earlier_machine_never_confuses_the_autoscaler(cluster, kept):
@@ -101,6 +107,7 @@ def test_a_node_left_by_an_earlier_machine_never_confuses_the_autoscaler(cluster
     assert cluster.commands() == ["on", "off"] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-103")
 def test_the_end_of_a_superseded_claim_leaves_the_machine_of_its_successor_alone(cluster):
     cluster.machine()
@@ -117,6 +124,7 @@ def test_the_end_of_a_superseded_claim_leaves_the_machine_of_its_successor_alone
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-183", "FIELD-106")
 @pytest.mark.parametrize("what", ["scale-down", "slot"])
 def test_a_node_object_goes_only_after_its_machine_is_off(cluster, what):
@@ -140,6 +148,7 @@ def test_a_node_object_goes_only_after_its_machine_is_off(cluster, what):
     assert gone == ["off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-102", "FIELD-107")
 def test_a_node_that_was_deleted_and_comes_back_within_the_grace_costs_nothing(cluster):
     cluster.machine()
@@ -155,6 +164,7 @@ def test_a_node_that_was_deleted_and_comes_back_within_the_grace_costs_nothing(c
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 def test_a_claim_deleted_and_made_again_under_its_name_is_another_claim(cluster):
     cluster.machine()
     first = cluster.claim_by_hand("mine")

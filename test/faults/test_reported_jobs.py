@@ -15,6 +15,7 @@ def sweep(cluster, *, finished_only=True):
             cluster.client.delete(Job, job.name, "lab", propagation="Background")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-154", "FAULT-75", "FIELD-110")
 @pytest.mark.parametrize("when", ["during the boot", "when ready", "during the shutdown"])
 def test_a_finished_job_that_was_swept_away_is_not_run_again(cluster, when):
@@ -41,6 +42,7 @@ def test_a_finished_job_that_was_swept_away_is_not_run_again(cluster, when):
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-73", "FIELD-111")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_a_pod_that_is_lost_after_its_command_was_sent_is_not_replaced(cluster, command):
@@ -65,6 +67,7 @@ def test_a_pod_that_is_lost_after_its_command_was_sent_is_not_replaced(cluster, 
     assert cluster.commands()[-1] == "on", "nothing of the shutdown before was left to switch it off again"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-217", "FAULT-74", "FIELD-112")
 def test_a_shutdown_job_never_runs_on_a_machine_of_a_pool_even_if_there_is_no_other_node(cluster):
     cluster.machine()

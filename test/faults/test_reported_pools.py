@@ -22,6 +22,7 @@ def all_ready(cluster, names):
     return claims
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-28", "FIELD-141")
 def test_half_of_all_requests_refused_for_five_minutes_doubles_nothing(cluster):
     names = pool(cluster, 8)
@@ -36,6 +37,7 @@ def test_half_of_all_requests_refused_for_five_minutes_doubles_nothing(cluster):
     assert [cluster.commands(name) for name in names] == [["on"]] * 4 + [[]] * 4
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-135", "FAULT-7", "FIELD-142")
 @pytest.mark.parametrize("failure", ["429", "409", "500", "no answer", "reply lost"])
 def test_a_status_write_that_fails_once_is_made_again_from_a_fresh_read(cluster, failure):
@@ -65,6 +67,7 @@ def test_a_status_write_that_fails_once_is_made_again_from_a_fresh_read(cluster,
     assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-103", "FAULT-55", "FIELD-145")
 def test_a_whole_pool_that_goes_silent_for_twenty_minutes_loses_nothing(cluster):
     names = pool(cluster, 4)
@@ -81,6 +84,7 @@ def test_a_whole_pool_that_goes_silent_for_twenty_minutes_loses_nothing(cluster)
     assert [cluster.slot(name).status.phase for name in names] == ["ready"] * 4
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-184", "FAULT-56")
 def test_a_machine_that_was_cut_off_for_long_is_seen_when_it_returns_and_switched_off(cluster):
     cluster.machine()
@@ -97,6 +101,7 @@ def test_a_machine_that_was_cut_off_for_long_is_seen_when_it_returns_and_switche
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-57")
 def test_a_hung_machine_whose_claim_is_withdrawn_is_told_to_go_off(cluster):
     """Off, hung and cut off look alike. Only the first one needs no command, and takes no harm from one."""
@@ -124,6 +129,7 @@ def test_a_machine_that_cannot_be_reached_is_told_once_and_holds_its_withdrawn_c
     assert cluster.increase(), "the slot is free"
 
 
+@pytest.mark.slow
 def test_a_silent_machine_that_no_shutdown_job_could_tell_holds_its_withdrawn_claim_for_all_of_them(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -145,6 +151,7 @@ def created_jobs(cluster):
     return [write.name for write in cluster.writes() if write.verb == "create" and write.resource.endswith("jobs")]
 
 
+@pytest.mark.slow
 def test_a_hung_machine_that_is_asked_for_again_is_brought_back_by_way_of_off(cluster):
     cluster.machine()
     claim = cluster.ready()
@@ -157,6 +164,7 @@ def test_a_hung_machine_that_is_asked_for_again_is_brought_back_by_way_of_off(cl
     assert [str(entry.phase) for entry in cluster.claims() if entry.live] == ["ready"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-54", "FIELD-135")
 @pytest.mark.parametrize("return_after", [120, 600])
 def test_a_power_cut_of_everything_with_the_operator_last_causes_no_storm(cluster, return_after):
@@ -177,6 +185,7 @@ def test_a_power_cut_of_everything_with_the_operator_last_causes_no_storm(cluste
     assert [cluster.power(name) for name in names] == ["up"] * 4
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-147")
 def test_a_machine_that_reboots_by_itself_keeps_its_claim_and_hears_no_command(cluster):
     cluster.machine("a")
@@ -192,6 +201,7 @@ def test_a_machine_that_reboots_by_itself_keeps_its_claim_and_hears_no_command(c
     assert cluster.commands("b") == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-222", "FIELD-178")
 def test_the_machine_that_the_operator_runs_on_is_switched_off_only_after_it_has_moved(cluster):
     cluster.machine()

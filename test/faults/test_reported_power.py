@@ -9,6 +9,7 @@ from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.runtime.errors import TransportError
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-182", "STATE-38", "STATE-137", "FAULT-46", "FIELD-46")
 def test_an_accepted_power_off_is_no_machine_that_is_off(cluster):
     cluster.machine(stop_seconds=65)
@@ -25,6 +26,7 @@ def test_an_accepted_power_off_is_no_machine_that_is_off(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-82", "FAULT-71", "FIELD-47")
 @pytest.mark.parametrize(
     ("command", "script", "firmware"),
@@ -62,6 +64,7 @@ def test_whatever_a_script_says_the_exit_code_and_the_observation_decide(cluster
     assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49")
 def test_a_power_on_that_is_ignored_fails_its_claim_once_and_three_times_at_most(cluster):
     cluster.machine(power_on="lie")
@@ -72,6 +75,7 @@ def test_a_power_on_that_is_ignored_fails_its_claim_once_and_three_times_at_most
     assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-27", "FIELD-50")
 def test_a_node_whose_state_cannot_be_read_is_neither_off_nor_gone(cluster):
     """The API server is the source of power: while it answers with errors nothing is concluded."""
@@ -92,6 +96,7 @@ def _refuse(method, target, _body):
         raise TransportError(f"{method} {target}: nobody answers", sent=False)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-55")
 def test_a_slot_whose_power_script_has_lost_its_credentials_parks_and_says_so(cluster):
     cluster.machine()
@@ -106,6 +111,7 @@ def test_a_slot_whose_power_script_has_lost_its_credentials_parks_and_says_so(cl
     assert cluster.power() == "up"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-70", "FIELD-56")
 def test_boots_that_fail_at_once_grow_rare(cluster):
     cluster.machine()
@@ -117,6 +123,7 @@ def test_boots_that_fail_at_once_grow_rare(cluster):
     assert on[3] - on[2] >= timedelta(seconds=1700)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-62", "STATE-59", "STATE-159", "FIELD-57")
 def test_a_claim_made_while_its_machine_is_being_switched_off_waits_its_turn_and_is_charged_nothing(cluster):
     cluster.machine(stop_seconds=20)
@@ -144,6 +151,7 @@ def _never_two_at_once(cluster):
     return True
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-41", "STATE-31", "FAULT-47", "FIELD-60")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_a_machine_switched_on_by_hand_is_cordoned_and_drained_before_it_is_switched_off(cluster, adopt):
@@ -178,6 +186,7 @@ def test_a_machine_that_a_person_woke_in_time_tells_job_and_start_apart(cluster)
     assert found.status.job_name
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-62")
 def test_a_machine_that_needs_its_packet_more_than_once_wakes_by_a_script_that_repeats_it(cluster):
     cluster.machine(power_on="lie")
@@ -190,6 +199,7 @@ def test_a_machine_that_needs_its_packet_more_than_once_wakes_by_a_script_that_r
     assert cluster.fresh(claim).status.attempt == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-63")
 def test_a_machine_that_does_not_wake_after_our_shutdown_leaves_the_work_to_another_slot(cluster):
     cluster.machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
@@ -206,6 +216,7 @@ def test_a_machine_that_does_not_wake_after_our_shutdown_leaves_the_work_to_anot
     assert "3 boots failed in a row" in said.message
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-83", "CLAIM-148", "FAULT-69", "FIELD-64")
 def test_a_management_controller_that_hangs_delays_no_other_slot(cluster):
     cluster.machine("a")

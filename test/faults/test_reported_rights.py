@@ -18,6 +18,7 @@ ESCAPES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-123", "FIELD-189")
 @pytest.mark.parametrize("field", ESCAPES)
 @pytest.mark.parametrize("pod", ["startupPodSpec", "shutdownPodSpec", "reclaimPodSpec"])
@@ -38,6 +39,7 @@ def test_a_volume_can_be_a_secret_or_a_config_map_and_nothing_of_the_host(cluste
     assert kept == {"name": "v", "mountPath": "/v", "secretName": "bmc"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-135", "FIELD-190")
 def test_nothing_that_we_create_blocks_the_deletion_of_its_owner(cluster):
     """Blocking references need a right on the owner's finalizers wherever the admission plugin for them is on."""

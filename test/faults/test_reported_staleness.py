@@ -30,6 +30,7 @@ def made(cluster, what):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-45", "FAULT-18", "FIELD-72")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("leader_change", [False, True])
@@ -53,6 +54,7 @@ def test_views_that_lag_through_a_boot_buy_one_machine_once(cluster, kind, leade
     assert cluster.target() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-18", "FIELD-74")
 @pytest.mark.parametrize("kind", KINDS)
 def test_views_that_lag_through_a_shutdown_send_one_command(cluster, kind):
@@ -67,6 +69,7 @@ def test_views_that_lag_through_a_shutdown_send_one_command(cluster, kind):
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-11", "FIELD-75")
 @pytest.mark.parametrize("seconds", [10, 60])
 def test_an_old_view_of_a_deleted_claim_does_nothing_to_the_machine_of_its_successor(cluster, seconds):
@@ -96,6 +99,7 @@ def forget(cluster, claim):
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-19", "FIELD-70")
 @pytest.mark.parametrize("what", ["a claim that came and went", "a node that flickered", "a Job that ended"])
 def test_what_happened_inside_a_gap_is_not_needed_to_get_to_the_same_end(cluster, what):
@@ -161,6 +165,7 @@ class Assassin:
             self._cluster.restart()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-65", "STATE-11", "FAULT-2", "FIELD-78")
 def test_a_death_after_any_write_of_a_whole_life_is_healed(cluster):
     struck, at = 0, 0
@@ -199,6 +204,7 @@ def _live(cluster, name, revive):
     cluster.run(60)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-20", "STATE-85", "FAULT-3", "FIELD-80")
 def test_a_ready_machine_is_not_failed_by_the_deadline_that_a_death_left_on_its_claim(cluster):
     cluster.machine()

@@ -48,6 +48,7 @@ def ask_for_a_pass(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {"example.org/pass": at}}}))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
 @pytest.mark.parametrize("truth", ["off", "ready", "draining"])
 def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
@@ -77,6 +78,7 @@ def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
         cluster.ready()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-232", "STATE-14")
 def test_a_pools_report_that_lies_moves_no_machine_and_is_put_right(cluster):
     cluster.machine("a")
@@ -103,6 +105,7 @@ def test_a_slot_that_was_never_used_reports_itself_off_in_its_first_pass(cluster
     assert (status.activations_total, status.activations_last24_h) == (0, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-12", "STATE-10", "STATE-17", "STATE-150")
 def test_a_life_is_told_in_order_by_ring_counts_and_times_and_is_there_when_everything_else_is_gone(cluster):
     cluster.machine()
@@ -148,6 +151,7 @@ def marks(cluster):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-150")
 def test_a_failed_claims_digest_keeps_its_deadline(cluster):
     cluster.machine(power_on="lie")
@@ -163,6 +167,7 @@ def test_a_failed_claims_digest_keeps_its_deadline(cluster):
 # --- two writers --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-187", "STATE-10", "STATE-31", "STATE-132")
 def test_observed_power_and_the_report_that_follows_from_it_are_one_write(cluster):
     cluster.machine()
@@ -223,6 +228,7 @@ def test_a_claim_that_ends_with_nobody_at_the_node_is_reported_by_the_pass_over_
     assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-188", "STATE-134")
 def test_a_pass_with_an_older_view_of_the_node_does_not_write_over_what_was_observed(cluster):
     """The machine is seen going off; a pass of an old view, in which it still is on, has nothing to report."""
@@ -265,6 +271,7 @@ def test_a_report_that_was_refused_is_made_again_though_no_event_follows(cluster
 # --- a pool -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-232", "STATE-26")
 def test_a_pool_reports_its_sizes_its_health_and_its_last_change_of_size(cluster):
     cluster.run(1)
@@ -314,6 +321,7 @@ WRITTEN = {
 """What the operator changes of objects that are there: by kind, the beginnings of paths."""
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-7", "STATE-45")
 def test_a_life_changes_these_fields_and_no_others_and_leaves_no_state_on_the_slot(cluster):
     """A boot that fails, one that serves, a node that is drained, a machine that a hand switched on."""

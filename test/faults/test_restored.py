@@ -35,6 +35,7 @@ def freeze(cluster, until):
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
 
 
+@pytest.mark.slow
 def test_what_is_concluded_of_machines_that_stayed_went_and_came(cluster):
     stayed, went = (cluster.claim(cluster.machine(name)) for name in ("stayed", "went"))
     for name in ("came", "unseen"):
@@ -94,6 +95,7 @@ def hold_desk(cluster):
     )
 
 
+@pytest.mark.slow
 def test_an_old_shutdown_job_runs_again_and_its_slot_is_free_after_it(going_off_then):
     cluster = going_off_then
     cluster.run(15)
@@ -103,6 +105,7 @@ def test_an_old_shutdown_job_runs_again_and_its_slot_is_free_after_it(going_off_
     cluster.ready()
 
 
+@pytest.mark.slow
 def test_with_the_steps_of_the_page_no_machine_is_switched(going_off_then):
     cluster = going_off_then
     freeze(cluster, "restored")

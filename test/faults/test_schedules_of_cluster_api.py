@@ -189,6 +189,7 @@ def test_a_return_that_waits_says_so_and_a_person_can_end_the_wait(site):
     assert not site.sm("web").metadata.annotations
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-43")
 def test_a_return_while_the_machine_is_cleared_is_not_undone(site):
     site.serve()

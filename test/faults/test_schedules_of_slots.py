@@ -64,6 +64,7 @@ def at_rest(cluster):
     return cluster.power() == "off" and not cluster.claims()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-8")
 def test_a_machine_joins_when_its_window_opens_and_leaves_when_it_closes(workstation):
     cluster = workstation
@@ -95,6 +96,7 @@ def test_a_manager_that_slept_into_a_window_opens_it_as_soon_as_it_hears_the_tim
     assert [str(claim.spec.call) for claim in live(cluster)] == ["Schedule"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
     cluster = serving
@@ -111,6 +113,7 @@ def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_drain_brings_the_machine_back(serving):
     cluster = serving
@@ -122,6 +125,7 @@ def test_a_window_that_opens_again_in_the_drain_brings_the_machine_back(serving)
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33")
 def test_a_schedule_that_is_switched_off_ends_the_machine_with_its_grace(serving):
     cluster = serving
@@ -134,6 +138,7 @@ def test_a_schedule_that_is_switched_off_ends_the_machine_with_its_grace(serving
     assert cluster.commands()[:3] == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-31")
 def test_the_kill_switch_ends_the_machine_at_once_and_keeps_it_away(serving):
     cluster = serving
@@ -149,6 +154,7 @@ def test_the_kill_switch_ends_the_machine_at_once_and_keeps_it_away(serving):
     cluster.until("back", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-24")
 def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(serving):
     cluster = serving
@@ -162,6 +168,7 @@ def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(servi
     cluster.until("back", lambda: phase(cluster) == "Active")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-13")
 def test_a_schedule_that_is_deleted_takes_its_own_claim_with_it(serving):
     cluster = serving
@@ -172,6 +179,7 @@ def test_a_schedule_that_is_deleted_takes_its_own_claim_with_it(serving):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-13")
 def test_a_schedule_that_is_deleted_leaves_claims_of_others_alone(cluster):
     cluster.machine()
@@ -223,6 +231,7 @@ def test_the_kill_switch_of_a_schedule_that_does_not_have_the_slot_ends_nothing(
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_a_manager_that_was_away_at_the_end_of_a_window_counts_the_grace_from_there(serving):
     cluster = serving
@@ -277,6 +286,7 @@ def test_a_manager_that_dies_with_its_claim_just_made_still_says_when_it_was_ask
     assert cluster.sm().status.last_scheduled_time == claim.spec.requested_at
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-3")
 def test_a_machine_that_serves_costs_no_request_that_writes(serving):
     cluster = serving
@@ -320,6 +330,7 @@ FORGED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-34")
 @pytest.mark.parametrize("forged", FORGED.values(), ids=FORGED)
 def test_a_status_that_somebody_else_writes_keeps_no_machine_on_and_touches_no_other(serving, forged):
@@ -337,6 +348,7 @@ def test_a_status_that_somebody_else_writes_keeps_no_machine_on_and_touches_no_o
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-39")
 def test_a_grace_that_cannot_be_read_is_five_minutes_and_holds_no_machine(serving):
     cluster = serving
@@ -389,6 +401,7 @@ def test_a_window_that_somebody_opens_for_once_is_open_until_they_said(workstati
     assert (phase(cluster), told(cluster)) == ("ShuttingDown", ("False", "OutsideWindow"))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-5")
 def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(serving):
     cluster = serving
@@ -402,6 +415,7 @@ def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(servi
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-24")
 def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_the_window(serving):
     cluster = serving
@@ -415,6 +429,7 @@ def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_what_the_autoscaler_ends_before_it_was_ready_is_asked_for_again(workstation):
     cluster = workstation
     cluster.clock_at("09:05")
@@ -426,6 +441,7 @@ def test_what_the_autoscaler_ends_before_it_was_ready_is_asked_for_again(worksta
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-23")
 def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_ends_with_it(workstation):
     cluster = workstation
@@ -442,6 +458,7 @@ def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_en
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-24")
 def test_who_claims_the_machine_again_has_changed_their_mind(serving):
     cluster = serving
@@ -454,6 +471,7 @@ def test_who_claims_the_machine_again_has_changed_their_mind(serving):
     assert cluster.sm().status.claim_ref.uid == claim.uid
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-22")
 def test_a_claim_that_was_made_outside_the_hours_on_purpose_outlasts_the_windows_end(workstation):
     cluster = workstation
@@ -560,6 +578,7 @@ def test_a_slot_may_come_after_its_schedule_and_go_before_it(cluster):
     assert cluster.sm() is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-17")
 def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_back(workstation):
     cluster = workstation
@@ -578,6 +597,7 @@ def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_bac
 # --- time ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-6")
 def test_people_are_told_once_that_a_window_is_about_to_close(serving):
     cluster = serving
@@ -593,6 +613,7 @@ def test_people_are_told_once_that_a_window_is_about_to_close(serving):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-3")
 def test_between_two_changes_nothing_is_looked_at_and_nothing_written(cluster):
     cluster.machine()
@@ -624,6 +645,7 @@ def test_a_day_off_is_told_while_it_keeps_a_window_closed(cluster):
     assert not cluster.claims()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-2")
 @pytest.mark.parametrize("by", [-5, 7], ids=["behind", "ahead"])
 def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(cluster, by):
@@ -651,6 +673,7 @@ def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
     assert not any(claim.wants_machine for claim in cluster.claims())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-14")
 def test_a_window_that_is_edited_while_the_machine_serves_ends_when_it_says_now(serving):
     cluster = serving
@@ -672,6 +695,7 @@ def test_no_schedule_switches_a_protected_machine_off(serving):
     assert (cluster.commands(), cluster.power()) == (["on"], "up")
 
 
+@pytest.mark.slow
 def test_of_many_windows_that_open_at_once_all_claims_come_first_and_nobody_else_waits(cluster):
     many = [f"w{number}" for number in range(FEW + 3)]
     for name in many:

@@ -17,6 +17,7 @@ def follow(cluster):
     cluster.operator.reconcilers["operation"].reconcile(Request(NAMESPACE, "m"))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-58")
 @pytest.mark.parametrize("dead", [False, True], ids=["a machine that came", "a machine that never came"])
 def test_an_earlier_shutdown_does_not_pay_for_the_boot_after_it(cluster, dead):

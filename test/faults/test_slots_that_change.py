@@ -39,6 +39,7 @@ def ended(cluster, claim, phase):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-103")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_group_that_is_deleted_stays_until_its_machines_are_off(cluster, phase):
@@ -52,6 +53,7 @@ def test_a_group_that_is_deleted_stays_until_its_machines_are_off(cluster, phase
     cluster.until("the group is gone", lambda: cluster.get(Group, "pool") is None)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-104")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_group_that_a_hand_takes_away_and_puts_back_changes_nothing_but_the_time(cluster, phase):
@@ -67,6 +69,7 @@ def test_a_group_that_a_hand_takes_away_and_puts_back_changes_nothing_but_the_ti
     assert cluster.condition(cluster.slot(), "UnknownGroup") is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-105")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_slot_that_moves_to_another_group_takes_its_request_along(cluster, phase):
@@ -80,6 +83,7 @@ def test_a_slot_that_moves_to_another_group_takes_its_request_along(cluster, pha
     ended(cluster, claim, phase)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-106")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_node_name_that_changes_loses_no_machine(cluster, phase):
@@ -89,6 +93,7 @@ def test_a_node_name_that_changes_loses_no_machine(cluster, phase):
     ended(cluster, claim, phase)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-107")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_slot_that_is_renamed_switches_its_machine_off_under_the_old_name_first(cluster, phase):
@@ -125,6 +130,7 @@ def test_a_second_slot_of_a_node_can_be_deleted_while_the_first_ones_machine_ser
 # --- wanted and not wanted -------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-94")
 @pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
 def test_asked_for_and_given_back_within_a_second_is_one_operation_after_the_other(cluster, apart):
@@ -140,6 +146,7 @@ def test_asked_for_and_given_back_within_a_second_is_one_operation_after_the_oth
     assert cluster.fresh(again).status.attempt == 1, "a request that was taken back is no failed boot"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-94")
 @pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
 def test_given_back_and_asked_for_within_a_second_is_one_operation_after_the_other(cluster, apart):
@@ -154,6 +161,7 @@ def test_given_back_and_asked_for_within_a_second_is_one_operation_after_the_oth
     assert cluster.target() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-31")
 def test_requests_that_come_and_go_by_the_second_in_a_whole_pool_are_served_one_operation_after_the_other(cluster):
     """Five requests a minute for each of ten slots, each withdrawn when the next one comes."""
@@ -189,6 +197,7 @@ def withdraw(cluster, claim):
 NOT_READY = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-60")
 def test_a_readiness_taint_that_never_goes_fails_its_claim_once_and_leaves_no_cordon(cluster):
     cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=None)
@@ -201,6 +210,7 @@ def test_a_readiness_taint_that_never_goes_fails_its_claim_once_and_leaves_no_co
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-61")
 def test_a_readiness_taint_that_goes_and_returns_changes_the_report_and_not_the_claim(cluster):
     cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=20.0)
@@ -216,6 +226,7 @@ def test_a_readiness_taint_that_goes_and_returns_changes_the_report_and_not_the_
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-43")
 def test_a_lock_that_another_manager_takes_in_a_long_gate_leads_to_no_second_command(cluster):
     """Renewing failed half-way: the belt is somebody else's now, and the one power-on was sent."""
@@ -235,6 +246,7 @@ def test_a_lock_that_another_manager_takes_in_a_long_gate_leads_to_no_second_com
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-44")
 def test_marks_of_another_version_are_kept_and_a_lock_that_it_took_is_respected(cluster):
     """An upgrade that is taken back: what the newer one wrote must neither stop this one nor be lost by it."""

@@ -36,6 +36,7 @@ def serves_once(cluster, call):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize("call", [Call.MANUAL, Call.SCHEDULE])
 def test_a_node_that_outlives_its_claim_is_the_autoscalers_again_when_that_one_asks_for_it(sleeper, call):
@@ -44,6 +45,7 @@ def test_a_node_that_outlives_its_claim_is_the_autoscalers_again_when_that_one_a
     assert serves_once(sleeper, call) == {DISABLED, OURS}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-223")
 def test_what_somebody_else_says_to_the_autoscaler_stays(sleeper):
     assert serves_once(sleeper, Call.INCREASE_SIZE) == set()

@@ -57,6 +57,7 @@ def test_a_slot_that_was_taken_since_is_not_given_twice(scene, provider):
     assert [entry.uid for entry in scene.pool.claims()] == [claim.uid]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-146", "FAULT-110")
 def test_a_slot_that_was_taken_by_hand_since_gets_one_power_on_for_the_two_claims(scene, provider):
     past = provider.past()

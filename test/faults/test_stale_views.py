@@ -43,6 +43,7 @@ def test_a_claim_that_was_replaced_unseen_by_one_of_the_same_name_boots_once_for
     assert scene.commands == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-143", "CLAIM-144", "STATE-62", "FAULT-12")
 @pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims", "nodes", "slots"])
 def test_what_happens_unseen_before_a_boot_is_seen_by_the_second_read(scene, unseen):
@@ -85,6 +86,7 @@ def test_what_happens_unseen_before_a_boot_is_seen_by_the_second_read(scene, uns
             assert scene.commands in ([], ["off"], ["on", "off"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-143", "FAULT-12")
 @pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims"])
 def test_what_happens_unseen_before_a_shutdown_is_seen_by_the_second_read(scene_of, quick, unseen):
@@ -112,6 +114,7 @@ def test_what_happens_unseen_before_a_shutdown_is_seen_by_the_second_read(scene_
     assert scene.world.power(scene.machine) == "up"
 
 
+@pytest.mark.slow
 def test_a_machine_that_nobody_wants_is_left_on_for_a_claim_that_came_unseen(scene_of, quick):
     scene = scene_of(settings=quick(never_used_wait=0.1, lock_timeout=2), on=True)
     scene.pool.until("on", scene.is_ready)
@@ -127,6 +130,7 @@ def test_a_machine_that_nobody_wants_is_left_on_for_a_claim_that_came_unseen(sce
     assert scene.commands == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-63", "FAULT-14")
 @pytest.mark.parametrize("unseen", ["nodeclaims", "nodes"])
 def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
@@ -157,6 +161,7 @@ def test_the_gate_opens_by_its_own_reads_alone(scene_of, unseen):
     assert scene.pool.slot(scene.machine).status.phase != "ready"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-183", "FAULT-15")
 def test_the_node_object_of_a_machine_that_came_back_after_its_shutdown_is_not_deleted(scene_of, quick):
     """A running kubelet makes no node again: with its node object gone, a machine stays on and nobody knows."""
@@ -219,6 +224,7 @@ def test_a_second_read_that_is_answered_from_the_past_costs_no_more_than_a_boot_
     assert scene.commands in ([], ["on", "off"], ["off"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-108", "FAULT-16")
 def test_a_lock_is_not_taken_over_by_what_was_seen_before_it_was_renewed(scene):
     """The cached lock has run out; the slot's version says that this is not the present one."""
@@ -238,6 +244,7 @@ def test_a_lock_is_not_taken_over_by_what_was_seen_before_it_was_renewed(scene):
     assert scene.commands == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-79", "STATE-74", "FAULT-16")
 @pytest.mark.parametrize("phase", ["booting", "ready", "completed"])
 def test_a_claim_that_changed_unseen_is_not_moved_by_what_was_seen_before(scene, phase):

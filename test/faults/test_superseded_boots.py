@@ -23,6 +23,7 @@ def job_is_over(cluster):
     return all(job.finished for job in cluster.jobs())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99", "FIELD-59")
 @pytest.mark.parametrize("seconds", [0.5, 5, 40, 90])
 @pytest.mark.parametrize("later", [0, 20, 50])
@@ -82,6 +83,7 @@ def test_a_command_that_was_not_acknowledged_is_sent_again_for_the_newer_claim(c
     assert cluster.commands() == ["on", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_a_job_of_which_nobody_knows_the_end_is_no_evidence_of_a_command(cluster):
     cluster.machine(boot_seconds=200)
@@ -107,6 +109,7 @@ def test_a_job_whose_container_does_not_come_to_run_keeps_the_newer_claim_no_lon
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(cluster):
     cluster.machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
@@ -132,6 +135,7 @@ def test_a_machine_that_was_ready_and_is_off_is_asked_by_the_newer_claim(cluster
     assert (cluster.reason(old), cluster.commands()) == ("Superseded", ["on", "on"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_a_boot_that_was_withdrawn_and_is_being_undone_is_begun_anew(cluster):
     cluster.machine()
@@ -144,6 +148,7 @@ def test_a_boot_that_was_withdrawn_and_is_being_undone_is_begun_anew(cluster):
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99")
 def test_a_boot_that_was_taken_over_and_does_not_come_fails_the_newer_claim_and_ends_off(cluster):
     cluster.machine(dead=True)
@@ -217,6 +222,7 @@ def revive(cluster, killer, seconds=0.5):
         cluster.restart()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99")
 @pytest.mark.parametrize(("script", "first"), [(0.5, False), (20, True)])
 @pytest.mark.matrix

@@ -83,6 +83,7 @@ def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_res
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-161", "FIELD-163")
 @pytest.mark.parametrize("of", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
 def test_a_second_read_that_is_refused_makes_no_job_after_the_other_and_is_what_ended_the_boot(cluster, refuse, of):

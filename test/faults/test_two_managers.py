@@ -36,6 +36,7 @@ STEPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", STEPS)
@@ -87,6 +88,7 @@ def test_a_lead_handed_over_in_the_middle_of_a_shutdown_ends_in_one_power_off(sc
     assert scene.commands == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_two_managers_with_leases_of_their_own_never_act_at_once(scene_of, quick):
     """Two releases by mistake: neither knows of the other, and only locks, names and second reads keep them apart."""

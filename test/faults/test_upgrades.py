@@ -40,6 +40,7 @@ def upgrade(cluster, strike):
     cluster.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nth", range(1, 15, 2))
 def test_a_boot_that_the_former_release_had_begun_is_one_power_on_and_its_end_one_power_off(cluster, nth):
     cluster.machine()

@@ -75,6 +75,7 @@ def test_the_power_off_waits_for_a_volume_whose_pod_has_left_and_comes_when_it_i
     assert cluster.node() is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-83", "FIELD-155")
 @pytest.mark.parametrize("restarts", [False, True])
 def test_it_waits_a_minute_and_no_longer_then_the_node_object_waits_and_both_say_for_what(cluster, withdrawn, restarts):
@@ -155,6 +156,7 @@ def test_volumes_of_pods_that_were_deleted_past_the_limit_have_their_minute_and_
     assert cluster.reasons().count("DrainForced") == 1
 
 
+@pytest.mark.slow
 def test_a_node_that_vanished_has_nothing_to_wait_for(cluster, withdrawn):
     claim = withdrawn("pvc-1")
     cluster.run(20)
@@ -163,6 +165,7 @@ def test_a_node_that_vanished_has_nothing_to_wait_for(cluster, withdrawn):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 def test_attachments_are_read_during_a_shutdown_alone(cluster):
     cluster.machine()
     asked = []

@@ -45,6 +45,7 @@ def touched(cluster):
     return [write for write in cluster.operator.client.transport.writes if any(part in write for part in TOUCHED)]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_a_claim_waits_with_what_would_be_done_and_is_served_by_the_first_manager_that_acts(cluster):
     cluster.machine()
@@ -105,6 +106,7 @@ def test_a_withdrawn_claim_keeps_its_machine_until_a_manager_acts(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=600)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-17")
 @pytest.mark.parametrize("seconds", [0.5, 20, 70])
 def test_a_boot_that_it_finds_under_way_is_neither_failed_nor_carried_on(cluster, seconds):

@@ -35,6 +35,7 @@ def mixed_up(cluster):
     return claim
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-101")
 def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_switched_off_for_it(cluster):
     claim = mixed_up(cluster)
@@ -60,6 +61,7 @@ def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_swit
     assert cluster.condition(cluster.fresh(claim), "NeedsHuman").reason == "WrongMachine"
 
 
+@pytest.mark.slow
 def test_a_boot_that_meets_the_machine_of_another_slot_fails_at_its_gate_and_waits_for_a_person(cluster):
     claim = mixed_up(cluster)
     cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
@@ -71,6 +73,7 @@ def test_a_boot_that_meets_the_machine_of_another_slot_fails_at_its_gate_and_wai
     assert not cluster.node("a").spec.unschedulable
 
 
+@pytest.mark.slow
 def test_everything_goes_on_when_the_machine_has_its_own_name_again(cluster):
     claim = mixed_up(cluster)
     cluster.unclaim(claim)
@@ -85,6 +88,7 @@ def test_everything_goes_on_when_the_machine_has_its_own_name_again(cluster):
     assert cluster.phase(wanted) == "ready"
 
 
+@pytest.mark.slow
 def test_a_person_says_that_the_machine_is_this_slots_now(cluster):
     claim = mixed_up(cluster)
     cluster.run(60)
@@ -95,6 +99,7 @@ def test_a_person_says_that_the_machine_is_this_slots_now(cluster):
     assert not cluster.condition(cluster.slot("a"), "WrongMachine")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("adopts", [False, True])
 def test_a_machine_of_another_slot_that_nobody_claims_is_neither_adopted_nor_stopped(cluster, adopts):
     cluster.group(adoptRunningMachines=adopts)
@@ -150,6 +155,7 @@ def test_a_kubelet_started_again_under_another_name_is_not_ready_while_its_old_n
     assert "off" not in cluster.commands("b")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-102")
 @pytest.mark.parametrize(
     "says", [("", "c" * 31 + "1"), (ZERO, "c" * 31 + "1"), A, ("03000200-0400-0500-0006-000700080009", A[1])]
@@ -188,6 +194,7 @@ def test_an_owner_is_told_that_the_agent_cannot_tell_their_machine_from_a_copy(c
     assert cluster.condition(cluster.slot("b"), "SharedMachineId").reason == "SeenTwice"  # nobody works there
 
 
+@pytest.mark.slow
 def test_clones_with_zeroed_boards_that_never_run_together_work(cluster):
     two(cluster, a=(ZERO, "c" * 31 + "1"), b=(ZERO, "c" * 31 + "1"))
     for name in ("a", "b", "a"):
@@ -197,6 +204,7 @@ def test_clones_with_zeroed_boards_that_never_run_together_work(cluster):
     assert cluster.commands("a") == ["on", "off"] * 2
 
 
+@pytest.mark.slow
 def test_a_machine_with_a_new_board_or_a_new_system_is_accepted_and_recorded_anew(cluster):
     cluster.machine("a", says=A)
     for says in (A, (B[0], A[1]), B, ("", "")):
@@ -210,6 +218,7 @@ def test_a_machine_with_a_new_board_or_a_new_system_is_accepted_and_recorded_ane
     assert cluster.commands("a") == ["on", "off"] * 4
 
 
+@pytest.mark.slow
 def test_what_a_machine_says_is_recorded_without_a_write_of_its_own(cluster):
     counts = []
     for name, says in (("a", ("", "")), ("b", B)):
@@ -250,6 +259,7 @@ def gone_round(cluster, names_of):
     return claims
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-108")
 @pytest.mark.parametrize("names_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "round"])
 def test_machines_whose_names_went_round_are_not_switched_off_for_each_other(cluster, names_of):
@@ -264,6 +274,7 @@ def test_machines_whose_names_went_round_are_not_switched_off_for_each_other(clu
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
+@pytest.mark.slow
 def test_names_that_were_swapped_for_good_are_so_once_both_records_are_gone(cluster):
     claims = gone_round(cluster, {"a": "b", "b": "a"})
     gone = MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE: None}}})
@@ -277,6 +288,7 @@ def test_names_that_were_swapped_for_good_are_so_once_both_records_are_gone(clus
         assert names.ANNOTATION_MACHINE in cluster.slot(name).metadata.annotations
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-108")
 def test_a_machine_under_anothers_name_is_told_as_soon_as_its_own_node_is_given_up(cluster):
     two(cluster)

@@ -19,6 +19,7 @@ def counted(cluster, since):
     ]
 
 
+@pytest.mark.slow
 def test_a_shutdown_takes_at_most_sixteen_writes_the_dry_run_of_its_job_among_them(cluster):
     cluster.machine()
     claim = cluster.ready()

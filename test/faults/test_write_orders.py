@@ -158,6 +158,7 @@ def test_a_claim_says_each_of_its_moves_once_with_attempt_job_deadline_and_durat
     assert "completed (NodeDeleted), attempt 1" in completed
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-127")
 def test_a_claims_attempt_phase_and_slot_digest_are_each_written_once_for_one_event(life):
     stamped = [write for write in life.writes if write.resource == "nodeclaims" and changed(write, "status", "attempt")]

@@ -9,6 +9,7 @@ from slotmodel.search import Search
 from slotmodel.stored import forget_everything
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_the_search_is_the_same_in_every_run(monkeypatch):
     runs = []

@@ -1,5 +1,6 @@
 """What happens to a machine is in the metrics, once. On virtual time."""
 
+import pytest
 from virtual.metered import Metered
 from virtual.rest import at_rest
 
@@ -49,6 +50,7 @@ def test_a_machine_that_comes_and_goes_is_counted_once_and_by_the_leader_alone(c
         assert standby[name] == {}
 
 
+@pytest.mark.slow
 def test_failed_boots_add_up_until_one_succeeds(cluster, metrics):
     cluster.script("on", "m", sends=0, code=1)
     for _ in range(2):

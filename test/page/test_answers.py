@@ -87,6 +87,7 @@ def test_the_snippets_for_home_assistant_and_homepage_find_their_numbers(origin)
     assert [type(answer[mapping["field"]]) in {int, float} for mapping in widget["mappings"]] == [True] * 4
 
 
+@pytest.mark.slow
 def test_at_a_desk_what_may_not_be_listed_is_unknown_and_said(homelab, tmp_path):
     with Children(tmp_path) as children:
         desk = children.start("desk", ["dashboard", f"--kubeconfig={allowed(homelab, 'guest', 'list', 'watch')}"])
@@ -130,6 +131,7 @@ def test_a_change_is_one_row_for_all_and_nothing_runs_without_a_reader(homelab):
         homelab.plane.eventually(lambda: not running(), "the thread ends")
 
 
+@pytest.mark.slow
 def test_a_command_to_copy_names_the_cluster_that_is_shown(homelab, tmp_path):
     config = yaml.safe_load(Path(homelab.plane.kubeconfig).read_text("utf-8"))
     config["contexts"].append(config["contexts"][0] | {"name": "it's $(mine)"})

@@ -50,6 +50,7 @@ def test_the_default_install_applies_repeats_without_a_change_takes_the_samples_
     assert "homelab-autoscaler" not in left.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("component", COMPONENTS)
 def test_each_component_builds_upon_the_default_install(component, tmp_path):

@@ -11,7 +11,7 @@ from installed.world import ROOT, kubectl
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.testing import running_api_server
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 PAGES = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("config/**/kustomization.yaml")]
 
 

@@ -16,7 +16,7 @@ from kube_sandbox.simulators import SimulatorOptions
 from kube_sandbox.testing.hosted import HostedControlPlane
 from kube_sandbox.timings import Timings
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 KUBECTL = shutil.which("kubectl", path=str(Path(sys.executable).parent))
 

@@ -112,6 +112,7 @@ def asked(api, path, body):
     return answer.status, orjson.loads(answer.body)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-118")
 def test_whatever_is_accepted_as_a_slot_can_be_created_as_a_job_beside_any_other(api):
     neighbours = []
@@ -191,6 +192,7 @@ PLACED = {
 }
 
 
+@pytest.mark.slow
 def test_whatever_is_accepted_as_a_driver_can_be_created_as_a_job(api):
     numbers = itertools.count()
     taken = itertools.count()

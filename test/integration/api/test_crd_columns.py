@@ -115,6 +115,7 @@ def test_a_claim_that_is_being_withdrawn_shows_for_how_long(api, place):
     api.patch(f"{claims}/w1-7f4b9c00", {"metadata": {"finalizers": None}})
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-231")
 def test_a_pool_shows_its_sizes(table):
     frozen = {**MOVED, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}

@@ -15,6 +15,7 @@ from homelab_simulation.autoscaler.cloud import CallError, fake_node
 from homelab_simulation.autoscaler.generation import Generation
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-91", "FIELD-22")
 def test_pitfall_1_options_never_carry_a_provision_time_of_zero(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
@@ -33,6 +34,7 @@ def test_pitfall_2_no_options_are_returned_unless_a_group_sets_some(day, generat
     assert {call.code for call in day.calls("NodeGroupGetOptions")} == {"UNIMPLEMENTED"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-23")
 @pytest.mark.parametrize("generation", [Generation.V1_35, Generation.V1_36])
 @pytest.mark.parametrize("spec", [{}, {"scaleDownUnneededTime": "5m"}], ids=["flags", "options"])
@@ -67,6 +69,7 @@ def test_pitfall_4_an_unmanaged_node_gets_a_group_message_with_an_empty_id(day):
     assert answer.nodeGroup.id == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_pitfall_5_a_machine_that_fails_in_the_middle_of_its_scale_down_keeps_its_group(day, generation):
     day.restart_autoscaler(generation=generation)
@@ -91,6 +94,7 @@ def test_pitfall_6_an_id_is_never_reformatted(day):
     assert [i.id for i in day.cloud.instances("lab")] == ["azure:////Three/or/Four//slashes"]
 
 
+@pytest.mark.slow
 def test_pitfall_7_only_the_machine_that_is_named_goes(day):
     day.group(slots=3)
     pods = [day.pod() for _ in range(3)]
@@ -102,6 +106,7 @@ def test_pitfall_7_only_the_machine_that_is_named_goes(day):
     assert sorted(day.running()) == sorted([pods[0], pods[2]])
 
 
+@pytest.mark.slow
 def test_pitfall_8_sizes_never_disagree_for_long_through_a_whole_day(day):
     day.group(slots=4)
     day.broken.add("lab-1")
@@ -131,6 +136,7 @@ def test_pitfall_9_a_withdrawal_larger_than_what_is_missing_takes_no_machine_tha
     assert day.cloud.target_size("lab") == 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-26")
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_pitfall_10_a_broken_group_does_not_hold_pods_with_machines_that_never_come(day, generation):
@@ -154,6 +160,7 @@ def test_pitfall_11_a_restarted_autoscaler_never_gets_more_than_max_size(day):
     assert len(day.claims()) == 1
 
 
+@pytest.mark.slow
 def test_pitfall_12_the_target_drops_in_delete_nodes_and_the_node_follows(day):
     day.group(slots=1)
     name = day.pod()
@@ -248,6 +255,7 @@ def test_pitfall_23_repeating_a_deletion_in_parallel_lowers_the_target_once(day)
     assert day.cloud.target_size("lab") == 1
 
 
+@pytest.mark.slow
 def test_pitfall_24_a_machine_that_returns_is_not_cordoned(day):
     day.group(slots=1)
     for _ in range(2):
@@ -263,6 +271,7 @@ def test_pitfall_25_no_label_promises_a_gpu_that_a_ready_node_may_lack(day):
     assert day.cloud.gpu_label() == ""
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-90")
 def test_a_refused_deletion_unmarks_the_node_and_is_tried_again(day):
     day.group(slots=1)

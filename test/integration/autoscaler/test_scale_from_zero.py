@@ -7,6 +7,7 @@ from homelab_api.core import CoreNode
 from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "selector",
     [
@@ -102,6 +103,7 @@ def test_without_any_template_the_slots_capacity_is_used(day):
     assert day.wanted() == ["a"]
 
 
+@pytest.mark.slow
 def test_a_group_of_which_nothing_is_known_is_valid_and_keeps_no_other_group_from_growing(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group("unknown", slots=1, template=None)

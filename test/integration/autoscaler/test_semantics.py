@@ -27,6 +27,7 @@ def running(day):
 # --- 4.1 sizes ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_4_1_machines_on_their_way_are_counted_so_pods_do_not_ask_twice(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=3)
@@ -37,6 +38,7 @@ def test_4_1_machines_on_their_way_are_counted_so_pods_do_not_ask_twice(day, eve
     assert [entry.text for entry in day.journal("ScaledUp")] == ["+1"]
 
 
+@pytest.mark.slow
 def test_4_1_a_registered_node_that_is_not_ready_yet_still_is_on_its_way(day):
     day.group(slots=3)
     day.pod()
@@ -68,6 +70,7 @@ def test_4_1_max_size_is_the_guard_after_a_restart_forgot_what_is_upcoming(day):
 # --- 4.2 ids ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-15")
 @pytest.mark.parametrize("provider_id", ["", "k3s://lab-0", "azure:///subscriptions/A/lab-0"])
 def test_4_2_a_node_with_any_provider_id_is_never_taken_for_unregistered(day, provider_id):
@@ -81,6 +84,7 @@ def test_4_2_a_node_with_any_provider_id_is_never_taken_for_unregistered(day, pr
     assert day.running()
 
 
+@pytest.mark.slow
 def test_4_2_a_provider_id_that_is_set_late_takes_the_placeholders_place(day):
     day.group(slots=1)
     day.provider_ids["lab-0"] = "k3s://lab-0"
@@ -94,6 +98,7 @@ def test_4_2_a_provider_id_that_is_set_late_takes_the_placeholders_place(day):
     assert day.autoscaler.memory.unregistered_since == {}
 
 
+@pytest.mark.slow
 def test_4_2_each_boot_of_a_slot_has_an_id_of_its_own(day):
     day.group(slots=1)
     seen = set()
@@ -111,6 +116,7 @@ def test_4_2_each_boot_of_a_slot_has_an_id_of_its_own(day):
 # --- 4.3 states and errors ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_4_3_a_failed_boot_frees_the_pods_for_another_group_at_once(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group("a", slots=1, template={"capacity": {"cpu": "3", "memory": "2Gi"}})
@@ -124,6 +130,7 @@ def test_4_3_a_failed_boot_frees_the_pods_for_another_group_at_once(day, every_g
     assert day.clock.monotonic() - begun < 120
 
 
+@pytest.mark.slow
 def test_4_3_one_failed_boot_of_several_shrinks_the_request_and_backs_the_group_off(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group("a", slots=3)
@@ -167,6 +174,7 @@ def test_4_3_an_acknowledgement_lost_by_a_restart_is_repeated(day):
 # --- 4.4 the provision time passes --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-25")
 def test_4_4_a_machine_that_never_registers_is_given_back_and_the_pods_try_again(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
@@ -182,6 +190,7 @@ def test_4_4_a_machine_that_never_registers_is_given_back_and_the_pods_try_again
     day.until(day.running)
 
 
+@pytest.mark.slow
 def test_4_4_the_negated_increase_of_three_takes_back_only_the_one_that_is_missing(day):
     day.group(slots=3, maxSize=3)
     day.mute.add("lab-2")
@@ -192,6 +201,7 @@ def test_4_4_the_negated_increase_of_three_takes_back_only_the_one_that_is_missi
     assert len(day.running()) == len(pods) - 1
 
 
+@pytest.mark.slow
 def test_4_4_a_size_mismatch_never_lasts_because_every_claim_is_an_instance(day):
     day.group(slots=3)
     day.mute.add("lab-1")
@@ -205,6 +215,7 @@ def test_4_4_a_size_mismatch_never_lasts_because_every_claim_is_an_instance(day)
 # --- 4.6, 4.7 deletion --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_4_6_a_deletion_that_outlasts_the_autoscalers_memory_is_asked_for_again_and_counts_once(day):
     day.group(slots=2)
     kept, gone = day.pod(), day.pod()
@@ -218,6 +229,7 @@ def test_4_6_a_deletion_that_outlasts_the_autoscalers_memory_is_asked_for_again_
     assert day.running() == [kept]
 
 
+@pytest.mark.slow
 def test_4_6_min_size_is_kept(day):
     day.group(slots=2, minSize=1)
     names_of_pods = [day.pod(), day.pod()]
@@ -228,6 +240,7 @@ def test_4_6_min_size_is_kept(day):
     assert len(day.wanted()) == 1
 
 
+@pytest.mark.slow
 def test_4_7_the_group_of_a_node_stays_until_the_node_is_gone(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=1)
@@ -242,6 +255,7 @@ def test_4_7_the_group_of_a_node_stays_until_the_node_is_gone(day, every_generat
         day.tick()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-92")
 def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
     day = running
@@ -257,6 +271,7 @@ def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
     assert day.claims() == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-92")
 def test_4_7_a_restart_in_the_middle_of_a_boot_loses_nothing(day):
     day.group(slots=1)
@@ -293,6 +308,7 @@ def test_4_8_options_are_complete_for_every_generation(day, every_generation):
     assert options.utilization_threshold == day.options.utilization_threshold
 
 
+@pytest.mark.slow
 def test_4_8_a_group_with_options_boots_and_shrinks(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=1, scaleDownUnneededTime="1m")
@@ -315,6 +331,7 @@ def test_4_8_zero_or_max_groups_grow_and_go_as_a_whole(day):
 # --- 4.9, 4.10 nodes ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_4_9_machines_that_went_down_never_block_the_cluster(day):
     day.group(slots=6)
     for _ in range(6):
@@ -327,6 +344,7 @@ def test_4_9_machines_that_went_down_never_block_the_cluster(day):
     assert not [entry for entry in day.journal("LoopEnded") if "not ready for autoscaling" in entry.text]
 
 
+@pytest.mark.slow
 def test_4_9_a_machine_switched_off_by_hand_is_given_back(running):
     day = running
     stamp = format_time(day.clock.now() - timedelta(hours=1))
@@ -337,6 +355,7 @@ def test_4_9_a_machine_switched_off_by_hand_is_given_back(running):
     day.until(lambda: not day.wanted())
 
 
+@pytest.mark.slow
 def test_4_9_a_held_machine_is_not_counted_and_not_drained(running):
     day = running
     day.store.put(
@@ -362,6 +381,7 @@ def test_4_10_a_cordoned_machine_makes_pods_ask_for_another(running):
     assert day.wanted() == ["lab-0", "lab-1"]
 
 
+@pytest.mark.slow
 def test_a_machine_by_hand_is_protected_by_the_mark_on_its_node(day):
     day.group(slots=1)
     body = {
@@ -387,6 +407,7 @@ def test_a_slot_moved_to_another_group_moves_with_its_claim(running):
     assert day.journal("SizeNotFixed") == []
 
 
+@pytest.mark.slow
 def test_a_group_that_is_being_deleted_stays_until_its_machines_are_gone(running):
     day = running
     group = day.store.get(Group, "lab", "pool")

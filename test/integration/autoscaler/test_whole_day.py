@@ -1,3 +1,7 @@
+import pytest
+
+
+@pytest.mark.slow
 def test_pods_that_wait_get_machines_and_machines_without_pods_go(day, every_generation):
     day.restart_autoscaler(generation=every_generation)
     day.group(slots=3)

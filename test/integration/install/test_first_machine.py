@@ -8,7 +8,7 @@ from installed.world import ROOT
 from pages import blocks
 
 PAGE = "first-machine.md"
-pytestmark = pytest.mark.timeout(500)
+pytestmark = [pytest.mark.timeout(500), pytest.mark.slow]
 
 
 def test_whoever_follows_the_page_sees_their_machine_stay_on_go_off_and_come_back(installed, tmp_path):

@@ -8,7 +8,7 @@ from served import inbox
 
 from homelab_autoscaler.provider.certificates import issue, make_authority
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def ending_soon(folder):

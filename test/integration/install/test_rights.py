@@ -18,7 +18,7 @@ from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMerge
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from kube_sandbox.apiserver import Fault
 
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 NAMESPACES = {
     Scope.POOLS: POOLS_NAMESPACE,
     Scope.OWN: OWN,

@@ -23,7 +23,7 @@ from homelab_autoscaler.install.rights import LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
 
-pytestmark = pytest.mark.timeout(400)
+pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 
 
 @pytest.fixture

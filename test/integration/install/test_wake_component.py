@@ -30,12 +30,14 @@ def test_it_brings_what_the_command_prints(overlay):
         assert overlay[body["kind"], body["metadata"]["name"]] == body
 
 
+@pytest.mark.slow
 def test_the_manager_is_told_and_its_image_is_found_where_the_policy_looks(overlay):
     (container,) = overlay["Deployment", MANAGER]["spec"]["template"]["spec"]["containers"]
     assert "--wake-on-lan" in container["args"]
     assert (container["name"], container["image"]) == ("manager", "registry.lab/manager:1")
 
 
+@pytest.mark.slow
 def test_without_it_the_namespace_is_as_it_was():
     printed = yaml.load_all(kubectl("kustomize", str(ROOT / "config" / "default")).stdout, yaml.CSafeLoader)
     (pools,) = [body for body in printed if (body["kind"], body["metadata"]["name"]) == ("Namespace", POOLS_NAMESPACE)]

@@ -11,7 +11,7 @@ from homelab_api.core import Job
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place
 from homelab_autoscaler.install.wake import wake_objects
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 MAC = "52:54:00:12:34:56"
 
 

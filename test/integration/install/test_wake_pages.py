@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 import yaml
 from installed.world import OWN, ROOT, InstalledWorld
 from pages import blocks, commands
@@ -23,6 +24,7 @@ def installed(world):
     return POLICIES & found.keys(), level, "--wake-on-lan" in flags
 
 
+@pytest.mark.slow
 def test_the_component_is_added_and_taken_off_as_the_pages_say(tmp_path):
     apply, label = commands("power/wake-on-lan.md", "kubectl")
     (take_off,) = blocks("power/pod-networks.md", "", "sh")

@@ -159,6 +159,7 @@ OF_CONTAINER = f"{CONTAINER}/securityContext"
 UNHELD = {"name": "unheld", "image": "i"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "value", "said"),
     [
@@ -214,6 +215,7 @@ HELD = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "value", "said"),
     [

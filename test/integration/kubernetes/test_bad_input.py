@@ -229,6 +229,7 @@ paths = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @fuzz
 @given(paths, bodies)
 def test_any_object_is_stored_or_refused_with_a_status(wire, quiet, target, body):
@@ -238,6 +239,7 @@ def test_any_object_is_stored_or_refused_with_a_status(wire, quiet, target, body
     assert sound(wire.send("POST", f"{path}?dryRun=All", data))
 
 
+@pytest.mark.slow
 @fuzz
 @given(
     paths,
@@ -259,6 +261,7 @@ def test_any_patch_is_applied_or_refused_with_a_status(wire, quiet, target, patc
     assert sound(wire.send("PATCH", where, json.dumps(patch), kind))
 
 
+@pytest.mark.slow
 @fuzz
 @given(bodies.map(lambda body: body.get("metadata")) | json_values, st.sampled_from(["merge-patch", "json-patch"]))
 def test_any_patch_of_a_present_object_is_applied_or_refused_with_a_status(wire, quiet, value, kind):
@@ -268,6 +271,7 @@ def test_any_patch_of_a_present_object_is_applied_or_refused_with_a_status(wire,
     assert sound(wire.send("PATCH", where, json.dumps(patch), f"application/{kind}+json"))
 
 
+@pytest.mark.slow
 @fuzz
 @given(
     st.dictionaries(

@@ -19,6 +19,7 @@ def core(control_plane):
         yield client.CoreV1Api(api)
 
 
+@pytest.mark.slow
 def test_the_official_client_creates_reads_patches_and_deletes(core, namespace):
     core.create_namespaced_config_map(namespace, {"metadata": {"name": "official"}, "data": {"a": "1"}})
     patched = core.patch_namespaced_config_map("official", namespace, {"data": {"b": "2"}})
@@ -28,6 +29,7 @@ def test_the_official_client_creates_reads_patches_and_deletes(core, namespace):
     assert "official" not in names
 
 
+@pytest.mark.slow
 def test_a_watch_of_the_official_client_sees_changes_in_order(core, namespace):
     start = core.list_namespaced_config_map(namespace).metadata.resource_version
     core.create_namespaced_config_map(namespace, {"metadata": {"name": "seen"}})
@@ -60,6 +62,7 @@ def told(story, *arguments):
     return done.stdout.splitlines()
 
 
+@pytest.mark.slow
 def test_kr8s_works_unchanged(control_plane, namespace):
     assert told(KR8S_STORY, control_plane.kubeconfig, namespace) == ["[('a', '1'), ('b', '2')]", "False"]
 
@@ -81,6 +84,7 @@ def gone(**_):
 """
 
 
+@pytest.mark.slow
 def test_an_operator_written_with_kopf_works_unchanged(control_plane, namespace, api, widgets, widget, tmp_path):
     (tmp_path / "widgets_operator.py").write_text(KOPF_OPERATOR)
     command = [sys.executable, "-m", "kopf", "run", "--standalone", "-n", namespace, "widgets_operator.py"]

@@ -73,6 +73,7 @@ def gauge(name, size, **more):
     }
 
 
+@pytest.mark.slow
 def test_apply_get_explain_and_delete_of_a_custom_resource(kubectl, definition):
     assert "created" in kubectl("apply", "-f", "-", stdin=gauge("a", 3))
     assert "unchanged" in kubectl("apply", "-f", "-", stdin=gauge("a", 3))
@@ -86,6 +87,7 @@ def test_apply_get_explain_and_delete_of_a_custom_resource(kubectl, definition):
     assert "deleted" in kubectl("delete", "gauge", "a")
 
 
+@pytest.mark.slow
 def test_server_side_apply_reports_conflicts(kubectl, definition):
     kubectl("apply", "--server-side", "--field-manager=one", "-f", "-", stdin=gauge("ssa", 3))
     refused = kubectl("apply", "--server-side", "--field-manager=two", "-f", "-", stdin=gauge("ssa", 4), code=1)
@@ -93,6 +95,7 @@ def test_server_side_apply_reports_conflicts(kubectl, definition):
     kubectl("apply", "--server-side", "--force-conflicts", "--field-manager=two", "-f", "-", stdin=gauge("ssa", 4))
 
 
+@pytest.mark.slow
 def test_imperative_commands_and_node_maintenance(kubectl):
     kubectl("create", "namespace", "made")
     kubectl("create", "configmap", "c", "-n", "made", "--from-literal=a=b")
@@ -106,6 +109,7 @@ def test_imperative_commands_and_node_maintenance(kubectl):
     assert "example.dev/a=b:NoSchedule" in kubectl("describe", "node", "kubectl-node")
 
 
+@pytest.mark.slow
 def test_whatever_create_makes_is_sent_as_protobuf_and_read(kubectl):
     kubectl("create", "namespace", "typed")
 
@@ -123,6 +127,7 @@ def test_whatever_create_makes_is_sent_as_protobuf_and_read(kubectl):
     assert kubectl("-n", "typed", "create", "token", "robot").count(".") == 2
 
 
+@pytest.mark.slow
 def test_a_drain_may_delete_instead_of_evicting(kubectl):
     kubectl("create", "namespace", "drained")
     kubectl("create", "-f", "-", stdin={"apiVersion": "v1", "kind": "Node", "metadata": {"name": "to-drain"}})

@@ -144,6 +144,7 @@ def test_pages_show_one_snapshot_whatever_happens_in_between(api, widgets, widge
     assert rest["metadata"]["resourceVersion"] == first["metadata"]["resourceVersion"]
 
 
+@pytest.mark.slow
 def test_a_selector_watch_shows_entering_and_leaving_objects(api, widgets, widget):
     start = api.list(widgets)["metadata"]["resourceVersion"]
     api.create(widgets, widget(labels={"zone": "b"}))

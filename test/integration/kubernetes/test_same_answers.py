@@ -53,6 +53,7 @@ def facts(answer):
     return status, body.get("reason", ""), *named, causes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", GOOD)
 @pytest.mark.matrix
 def test_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, kind):
@@ -67,6 +68,7 @@ def test_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, kind):
     check()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ConfigMap", "Node", "Widget"])
 def test_a_patch_with_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, wire, ours, kind):
     path, good = GOOD[kind]

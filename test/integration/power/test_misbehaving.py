@@ -32,6 +32,7 @@ def test_a_bmc_whose_sessions_are_all_taken_is_asked_until_one_is_free(desk, tmp
         assert (desk.switch(bmc, Way.ON), bmc.commands()) == (Exit.DONE, ["on"]), desk.said
 
 
+@pytest.mark.slow
 def test_a_certificate_that_has_expired_is_named(desk, tmp_path):
     with SushyBmc(tmp_path, age=timedelta(days=3)) as bmc:
         assert desk.switch(bmc, Way.ON, {**bmc.secrets, "ca.crt": bmc.authority}) is Exit.CREDENTIALS

@@ -34,6 +34,7 @@ def environment(bmc, **more):
     return {**os.environ, **job, **more}, message
 
 
+@pytest.mark.slow
 def test_a_job_switches_and_says_so_in_its_last_line(bmc):
     variables, message = environment(bmc, **{ENV_RELEASED: "lease/1/claim"})
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
@@ -51,6 +52,7 @@ def test_a_job_that_nobody_released_sends_nothing(bmc):
     assert "was not released" in message.read_text()
 
 
+@pytest.mark.slow
 def test_a_job_that_is_ended_says_whether_it_had_sent_something(bmc):
     bmc.machine.deaf = True
     variables, message = environment(bmc, **{ENV_RELEASED: "lease/1/claim"})

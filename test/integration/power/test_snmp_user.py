@@ -13,6 +13,7 @@ def unit(tmp_path):
         yield unit
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # the library's own, at its import
 def test_a_user_with_passwords_switches(desk, unit):
     assert desk.switch(unit, Way.ON, unit.user) is Exit.DONE, desk.said

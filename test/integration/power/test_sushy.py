@@ -17,6 +17,7 @@ def bmc(tmp_path):
         yield bmc
 
 
+@pytest.mark.slow
 def test_a_slow_bmc_is_looked_at_until_its_machine_follows(desk, bmc):
     trusted = {**bmc.secrets, "ca.crt": bmc.authority}
     desk.clock = run.JobClock()

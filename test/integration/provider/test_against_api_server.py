@@ -115,6 +115,7 @@ def test_a_second_manager_takes_over_with_the_same_answers(cluster):
         assert sorted(instance.id for instance in second.instances()) == before
 
 
+@pytest.mark.slow
 def test_the_autoscaler_process_asks_for_machines_for_pods_that_wait(cluster, admin, tmp_path):
     cluster.group(slots=2, template={"capacity": {"cpu": "4", "memory": "8Gi"}})
     before = [node.name for node in cluster.admin.list(CoreNode).items]
@@ -144,6 +145,7 @@ def test_the_autoscaler_process_asks_for_machines_for_pods_that_wait(cluster, ad
     assert [node.name for node in cluster.admin.list(CoreNode).items] == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "says"),
     [("address: nowhere", "needs an address of the form host:port"), (None, "cannot read cloud-config")],

@@ -192,6 +192,7 @@ def test_frames_of_an_unknown_kind_are_passed_over(served, tls):
         assert peer.wait_for(DataReceived).stream_id == stream
 
 
+@pytest.mark.slow
 def test_a_client_that_reads_no_answers_is_let_go(served, tls, monkeypatch):
     monkeypatch.setattr(connection_module, "_UNREAD_LIMIT", 64 * 1024)
     peer = Peer(served, tls)

@@ -77,6 +77,7 @@ def test_a_connection_that_calls_is_no_silent_one(served):
     assert served.server._server.silent.total == 0
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-125")
 def test_a_certificate_of_our_authority_for_somebody_else_may_not_call(served):
     secret = authority_of(served)

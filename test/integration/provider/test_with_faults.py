@@ -48,6 +48,7 @@ def test_an_increase_costs_one_write_per_machine_and_a_deletion_two(cluster, api
         assert writes == [("nodeclaims", "delete")] * 2 + [("nodeclaims", "patch")] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["drop-reply", "conflict"])
 def test_a_reply_lost_or_refused_in_the_middle_of_a_deletion_is_settled(cluster, api, kind):
     cluster.group(slots=1)
@@ -83,6 +84,7 @@ def test_a_watch_that_stalls_does_not_make_the_provider_forget_its_own_writes(cl
         api.clear_faults()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-205")
 def test_an_unreadable_api_server_shows_in_refresh_while_reads_go_on(cluster, api):
     cluster.group(slots=1)

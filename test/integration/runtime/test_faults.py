@@ -135,6 +135,7 @@ def test_a_watch_that_falls_silent_is_noticed_and_replaced(embedded, client, fol
     eventually(lambda: "unseen" in follower.state(), 20)
 
 
+@pytest.mark.slow
 def test_a_server_that_comes_back_with_nothing_is_believed(quiet):
     with running_api_server() as first:
         port = int(first.url.rsplit(":", 1)[1])
@@ -203,6 +204,7 @@ def test_a_delete_whose_answer_was_lost_finds_nothing_the_second_time(embedded, 
         client.delete(CoreNode, "n1")
 
 
+@pytest.mark.slow
 def test_a_server_that_sheds_half_of_all_requests_gets_every_write_in_the_end(embedded, quiet):
     client = Client(load_config(str(embedded.kubeconfig)), SystemClock(), retry=RetryPolicy(attempts=20))
     embedded.add_fault(Fault(kind="too-many-requests", resource="nodes", verb="create", probability=0.5, retry_after=0))
@@ -240,6 +242,7 @@ def labelling(manager_for, embedded, **options):
     return running
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",
     [
@@ -304,6 +307,7 @@ def electing(manager_for, embedded, lease=60, **options):
     return labelling(manager_for, embedded, leader_election=election, **options)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-35", "FIELD-81", "RUNTIME-74")
 def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, client, manager_for, quiet):
     leader = electing(manager_for, embedded, lease=4).start()
@@ -347,6 +351,7 @@ def test_jobs_of_another_namespace_do_not_reach_an_informer_of_one(embedded, cli
     assert informer.lister.get("j", "kube-system") is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-29", "FIELD-84")
 def test_a_lease_is_renewed_beside_a_queue_of_limited_requests(embedded, manager_for, quiet):
     """Renewals have a client of their own: requests that wait for their turn do not hold them up."""

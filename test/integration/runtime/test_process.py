@@ -91,6 +91,7 @@ def test_sigterm_ends_cleanly_and_hands_the_lease_over(client, operator):
     assert holder(client) == ""
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RUNTIME-79")
 def test_a_second_signal_ends_a_process_that_hangs(client, operator):
     process = operator("first", "hang")
@@ -102,6 +103,7 @@ def test_a_second_signal_ends_a_process_that_hangs(client, operator):
     assert process.wait(20) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-82", "RUNTIME-74")
 def test_a_lost_lease_ends_the_process_at_once_even_if_it_hangs(embedded, client, operator):
     process = operator("first", "hang", lease=5)
@@ -110,6 +112,7 @@ def test_a_lost_lease_ends_the_process_at_once_even_if_it_hangs(embedded, client
     assert process.wait(20) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RUNTIME-74")
 def test_a_leader_that_was_frozen_begins_no_write_after_another_has_led(embedded, client, operator):
     first = operator("first", lease=5)

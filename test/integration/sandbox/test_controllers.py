@@ -237,6 +237,7 @@ async def available(world, count):
     await world.eventually(check, f"{count} replicas are available", within=120)
 
 
+@pytest.mark.slow
 def test_a_deployment_keeps_its_pods_through_deletion_scaling_and_a_new_image():
     async def story(world):
         await world.create(DEPLOYMENTS, deployment(2))
@@ -388,6 +389,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", FAULTS)
 def test_the_cluster_converges_although(title):
     async def story(world):

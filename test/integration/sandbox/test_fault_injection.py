@@ -111,6 +111,7 @@ def test_the_same_seed_hits_the_same_requests(maps):
     assert 5 < sum(first) < 25
 
 
+@pytest.mark.slow
 def test_a_stale_read_shows_an_older_state_and_watches_go_on_from_it(server, api, maps):
     api.create(maps, {"metadata": {"name": "a"}, "data": {"v": "1"}})
     api.patch(f"{maps}/a", {"data": {"v": "2"}})
@@ -122,6 +123,7 @@ def test_a_stale_read_shows_an_older_state_and_watches_go_on_from_it(server, api
     assert api.get(f"{maps}/a")["data"] == {"v": "2"}
 
 
+@pytest.mark.slow
 def test_a_watch_is_cut_after_as_many_events_as_it_says(server, api, maps):
     start = present(api, maps)
     for name in "abc":
@@ -138,6 +140,7 @@ def test_a_watch_expires_on_demand(server, api, maps):
     assert watch(server, maps, start, 30) == [("ADDED", "a"), ("ERROR", 410)]
 
 
+@pytest.mark.slow
 def test_a_stalled_watch_loses_nothing(server, api, maps):
     start = present(api, maps)
     for name in "ab":
@@ -146,6 +149,7 @@ def test_a_stalled_watch_loses_nothing(server, api, maps):
     assert watch(server, maps, start) == [("ADDED", "a"), ("ADDED", "b")]
 
 
+@pytest.mark.slow
 def test_events_come_twice_or_late_but_in_order(server, api, maps):
     start = present(api, maps)
     for name in "abc":

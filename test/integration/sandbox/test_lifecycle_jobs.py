@@ -78,6 +78,7 @@ def test_a_suspended_job_waits_and_runs_when_it_is_released():
     run(story)
 
 
+@pytest.mark.slow
 def test_a_job_past_its_deadline_fails_and_its_process_is_killed(tmp_path):
     alive = tmp_path / "alive"
 

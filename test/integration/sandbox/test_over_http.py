@@ -59,6 +59,7 @@ def test_the_clocks_of_the_cluster_are_set_over_http_and_clients_hear_of_it(clus
     assert json.loads(read(f"{cluster.url}/sandbox/clock"))["now"].startswith("2031-12-24T17:0")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["tomorrow", "2031-12-24T18:00:00", 5])
 def test_clocks_are_set_to_an_instant_and_to_nothing_else(cluster, text):
     with pytest.raises(urllib.error.HTTPError, match="400") as refused:
@@ -98,6 +99,7 @@ class Process:
         return self.process.returncode, err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_the_command_serves_until_it_is_told_to_end(tmp_path, number):
     process = Process(tmp_path, "--nodes", "1", "--speed", "20")
@@ -115,6 +117,7 @@ def test_the_command_serves_until_it_is_told_to_end(tmp_path, number):
         process.process.communicate()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -132,6 +135,7 @@ def test_bad_options_end_the_command_with_one_clear_line(tmp_path, arguments, me
     assert len(err.strip().splitlines()) == 1
 
 
+@pytest.mark.slow
 def test_the_help_says_what_the_sandbox_is_not():
     command = [sys.executable, "-m", "kube_sandbox", "--help"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)

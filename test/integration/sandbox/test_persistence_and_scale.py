@@ -37,6 +37,7 @@ class Process:
             return json.load(answer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGKILL])
 def test_a_restart_keeps_objects_definitions_and_revisions(tmp_path, signum):
     maps = "/api/v1/namespaces/default/configmaps"

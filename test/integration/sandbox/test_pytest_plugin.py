@@ -47,6 +47,7 @@ def test_a_session_that_does_not_use_it_loads_nothing_of_the_control_plane():
     assert done.stdout.split() == ["kube_sandbox", "kube_sandbox.pytest_plugin"]
 
 
+@pytest.mark.slow
 def test_what_the_pages_show_works_in_any_order_on_several_workers_and_without_a_warning(project):
     blocks = [block for page in PAGES for block in BLOCK.findall(page.read_text(encoding="utf-8"))]
     project.makepyfile(**{f"test_{number}": block for number, block in enumerate(blocks)})
@@ -54,6 +55,7 @@ def test_what_the_pages_show_works_in_any_order_on_several_workers_and_without_a
     result.assert_outcomes(passed=sum(block.count("def test_") for block in blocks))
 
 
+@pytest.mark.slow
 def test_a_fault_that_never_struck_fails_its_test(project):
     project.makepyfile(
         """
@@ -68,6 +70,7 @@ def test_a_fault_that_never_struck_fails_its_test(project):
     result.stdout.fnmatch_lines(["never struck, so that the test shows nothing of it: *resource='secret'*"])
 
 
+@pytest.mark.slow
 def test_what_needs_a_newer_kubernetes_is_skipped_before_anything_of_it_is_set_up(project):
     project.makepyfile(
         """
@@ -116,6 +119,7 @@ def test_more_writes_than_the_log_keeps_are_told_and_not_passed_over():
             written.select("create")
 
 
+@pytest.mark.slow
 def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_error(
     project, somebodys_cluster, monkeypatch
 ):

@@ -4,6 +4,7 @@ import pytest
 from scheduled.world import cluster_for
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-54")
 def test_a_cluster_that_is_deleted_in_an_open_window_goes_and_comes_back_with_its_machine(world):
     kinds = world.capi.kinds

@@ -50,6 +50,7 @@ def run(story, dies=None):
         return world.sent
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("story", [ends_with_its_window, ends_with_its_scheduled_machine, ends_by_the_kill_switch])
 @pytest.mark.matrix

@@ -25,6 +25,7 @@ def limits(world):
     return [spec["deletion"].get(f"{name}Seconds") for name in fields]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-38")
 def test_a_window_makes_the_machine_and_its_end_removes_all_of_it(world):
     world.declare()
@@ -92,6 +93,7 @@ def test_pods_leave_before_the_machine_does_and_nothing_new_lands_there(world):
     assert world.raw(resources.PODS, "a") is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-48")
 def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_waits_for_it(world):
     world.declare()
@@ -107,6 +109,7 @@ def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_w
     assert took < 60
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-47")
 def test_infrastructure_goes_after_its_machine_and_never_from_under_it(world):
     """Cluster API deletes the parts of a Machine that goes; what a Machine left behind is ours to delete."""
@@ -145,6 +148,7 @@ def test_the_kill_switch_waits_for_no_pod(world):
     assert world.until("gone", lambda: not world.parts) < 60
 
 
+@pytest.mark.slow
 def test_a_machine_that_a_hand_deleted_is_drained_within_our_limit_and_made_again(world):
     world.declare()
     world.ready()
@@ -158,6 +162,7 @@ def test_a_machine_that_a_hand_deleted_is_drained_within_our_limit_and_made_agai
     assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-45")
 def test_remains_of_a_machine_are_never_used_for_the_next_one(world):
     """A hand takes the Machine away while its window is open; its infrastructure takes its time to follow."""
@@ -172,6 +177,7 @@ def test_remains_of_a_machine_are_never_used_for_the_next_one(world):
     assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "told"),
     [("Fails", ": the chassis does not answer)"), ("Hangs", " (Provisioning)"), ("NoNode", " (Provisioned)")],
@@ -250,6 +256,7 @@ def test_a_deleted_scheduled_machine_takes_its_machine_along(world):
     assert world.parts == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-53")
 def test_a_deletion_in_the_foreground_takes_no_machine_from_under_its_pods(world):
     """Argo CD deletes like that: what has an owner goes at once, and what that one owns as well."""

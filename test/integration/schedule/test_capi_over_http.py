@@ -19,7 +19,7 @@ from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox import resources
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
-pytestmark = pytest.mark.timeout(240)
+pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
 
 
 @pytest.fixture(autouse=True)

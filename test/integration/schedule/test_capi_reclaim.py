@@ -25,6 +25,7 @@ def handled(world):
     return taken is not None and taken.handled_at is not None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-17")
 def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(world):
     world.declare(killIfCommands=["java"])
@@ -43,6 +44,7 @@ def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(worl
     assert world.parts == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-41")
 def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world):
     world.declare()
@@ -63,6 +65,7 @@ def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world
     assert world.until("back", lambda: "machine" in world.parts, within=600) < 30
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("write", range(1, 14))
 def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, write):
@@ -76,6 +79,7 @@ def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, w
     assert world.parts == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-53")
 @pytest.mark.parametrize("write", range(1, 6))
 def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):

@@ -106,6 +106,7 @@ def test_a_taint_that_somebody_adds_at_the_same_moment_is_not_lost(served):
     assert taints(served) == ["example.com/disk=", "example.com/gpu=", "example.com/night=yes"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-62")
 def test_a_node_that_outlives_its_machine_is_closed_between_windows_and_loses_every_mark_with_its_schedule(served):
     """Cluster API deletes no node of a Cluster whose control plane it does not know; its kubelet may go on."""
@@ -144,6 +145,7 @@ def test_a_machine_that_comes_back_under_another_name_leaves_no_mark_on_its_old_
     assert ANNOTATION_MACHINE_UID not in old.metadata.annotations
 
 
+@pytest.mark.slow
 def test_a_cordon_of_ours_ends_when_the_window_opens_again_and_one_of_a_person_stays(served):
     served.pod("kept", app="db")
     served.run(5)

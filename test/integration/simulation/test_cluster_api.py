@@ -46,6 +46,7 @@ def attach_a_volume(world):
     world.create(VOLUME_ATTACHMENTS, {"metadata": {"name": "csi-1"}, "spec": spec})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hold", "limit", "mark"),
     [
@@ -65,6 +66,7 @@ def test_without_a_limit_a_deletion_is_held_up_until_a_mark_says_not_to_wait(wor
     assert world.node() is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hold", "limit"), [(keep_a_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")]
 )
@@ -76,6 +78,7 @@ def test_a_limit_ends_the_wait(world, hold, limit):
     assert 300 <= took < 400
 
 
+@pytest.mark.slow
 def test_nothing_is_done_for_a_machine_without_its_cluster_nor_while_that_is_paused(world):
     machine(world)
     kinds = world.capi.kinds

@@ -173,6 +173,7 @@ def test_a_hung_kubelet_makes_its_node_unknown_although_the_machine_is_on():
     run(story)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("skew", [-86_400.0, 86_400.0])
 def test_a_wrong_clock_on_the_machine_makes_no_node_unknown(skew):
     async def story(world):
@@ -277,6 +278,7 @@ def test_a_graceful_shutdown_says_not_ready_before_the_power_goes():
     run(story, machine(announce_shutdown=True))
 
 
+@pytest.mark.slow
 def test_a_pod_waits_for_a_machine_and_runs_when_it_is_there():
     async def story(world):
         await world.create(PODS, pod())
@@ -333,6 +335,7 @@ def test_a_cordoned_node_takes_no_new_pods():
     run(story)
 
 
+@pytest.mark.slow
 def test_a_pod_with_a_life_of_its_own_ends_by_itself():
     async def story(world):
         spec = pod(annotations={RUN_SECONDS: "30", EXIT_CODE: "3"}, restartPolicy="Never")
@@ -344,6 +347,7 @@ def test_a_pod_with_a_life_of_its_own_ends_by_itself():
     run(story)
 
 
+@pytest.mark.slow
 def test_a_pod_that_ends_is_started_again_when_its_policy_says_so():
     async def story(world):
         await world.create(PODS, pod(annotations={RUN_SECONDS: "5", EXIT_CODE: "1"}))
@@ -380,6 +384,7 @@ def test_a_deleted_pod_goes_when_its_containers_have_stopped():
     run(story)
 
 
+@pytest.mark.slow
 def test_a_pod_that_does_not_stop_is_killed_at_the_end_of_its_grace():
     async def story(world):
         await world.create(PODS, pod(annotations={STOP_SECONDS: "600"}, terminationGracePeriodSeconds=20))
@@ -404,6 +409,7 @@ def test_a_grace_that_is_shortened_counts_at_once():
     run(story)
 
 
+@pytest.mark.slow
 def test_pods_of_a_dead_machine_are_evicted_after_their_toleration_and_stay_until_somebody_removes_them():
     async def story(world):
         await world.create(PODS, pod("patient"))

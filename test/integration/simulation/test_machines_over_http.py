@@ -59,6 +59,7 @@ def ready(cluster, name):
     return shows_ready(cluster.client().get(path(NODES, name=name)))
 
 
+@pytest.mark.slow
 def test_a_machine_is_turned_on_over_http_and_becomes_a_node(cluster, room):
     status, text = http("POST", f"{room.url}/machines/m1/power", {"command": "on", "sender": "me"})
     assert (status, json.loads(text)) == (200, {"machine": "m1", "result": "accepted"})
@@ -113,6 +114,7 @@ def send_with_patience(url, seconds):
         raise AssertionError("it answered")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("controllers", [True, False])
 def test_the_simulators_run_against_a_server_that_they_only_know_by_kubeconfig(tmp_path, controllers):
     with running_api_server() as server:
@@ -153,6 +155,7 @@ def simple_job():
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j"}, "spec": {"template": {"spec": pod}}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "where", "body", "status", "message"),
     [
@@ -191,6 +194,7 @@ def test_the_power_command_tells_what_happened(cluster, room):
     assert [entry.sender for entry in entries] == ["m1-startup", "pod-1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "environment", "code", "message"),
     [

@@ -51,6 +51,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", FAULTS)
 def test_one_job_is_one_pod_and_one_power_command_although(title):
     async def story(world):

@@ -23,6 +23,7 @@ COMMAND = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(240)
 def test_running_operator_loads_no_driver_library_simulator_or_generated_model(control_plane, namespace, tmp_path):
     control_plane.install_crds(CRDS)
@@ -56,6 +57,7 @@ def test_running_operator_loads_no_driver_library_simulator_or_generated_model(c
     assert loaded & {*drivers, *simulators, "kubernetes.client.models.v1_pod", "pygments", "rich"} == set()
 
 
+@pytest.mark.slow
 def test_operator_help_is_formatted_with_rich():
     """The logging setup hides rich from structlog. The help text must still be able to use it."""
     result = subprocess.run([*COMMAND, "manager", "--help"], capture_output=True, text=True, timeout=60, check=True)

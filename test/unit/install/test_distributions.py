@@ -84,6 +84,7 @@ def test_without_the_simulation_a_command_says_what_to_install(operator_alone, c
     assert done.stdout == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [(), ("demo",), ("sandbox",), ("manager",)], ids=" ".join)
 def test_without_the_simulation_help_is_given_all_the_same(operator_alone, arguments):
     done = operator_alone(*arguments, "--help")

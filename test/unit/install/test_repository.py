@@ -19,6 +19,7 @@ def run(*command):
     return subprocess.check_output(command, cwd=ROOT, env=variables, text=True, timeout=60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "locks"),
     [(["demo"], {"demo"}), (["demo", "ARGS=--reclaim --keep"], {"demo", "kubectl"}), (["docs"], {"docs"})],

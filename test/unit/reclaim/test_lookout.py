@@ -138,6 +138,7 @@ def test_what_is_looked_for_changes_while_it_looks(watching, started, program, e
         eventually(lambda: seen.lookout.source == "nothing")
 
 
+@pytest.mark.slow
 def test_five_thousand_processes_hide_none_and_are_not_heard_one_by_one(
     watched, started, program, why_no_events, eventually
 ):

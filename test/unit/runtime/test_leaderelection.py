@@ -404,6 +404,7 @@ def test_identities_never_repeat():
     assert LeaderElectionOptions(name="x").identity != LeaderElectionOptions(name="x").identity
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-35", "FIELD-83")
 def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candidate):
     """It is committed, and its answer comes after the client has given up: half of the renew deadline later."""

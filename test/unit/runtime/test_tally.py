@@ -2,6 +2,7 @@
 
 import threading
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry, Histogram
@@ -24,6 +25,7 @@ def samples(registry, name, labels):
     }
 
 
+@pytest.mark.slow
 @given(values=st.lists(VALUES, max_size=30))
 def test_the_length_of_passes_is_told_as_a_histogram_of_the_client_library_tells_it(values):
     name = "controller_runtime_reconcile_time_seconds"

@@ -103,6 +103,7 @@ def test_a_plain_shutdown_releases_a_drain_that_waits(clock):
     assert not thread.is_alive()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RUNTIME-48")
 def test_the_queue_keeps_no_reference_to_done_keys(clock):
     class Key:

@@ -80,6 +80,7 @@ def compare(zone, near, number):
     check(near - 7 * DAY, 14 * 24, HOUR)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("part", range(PARTS))
 def test_around_each_change_of_clocks_a_window_is_open_when_the_wall_clock_says_so(part):
@@ -95,6 +96,7 @@ def test_around_each_change_of_clocks_a_window_is_open_when_the_wall_clock_says_
     assert looked_at
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("shift", OTHERS, ids=lambda shift: shift.zone)
 def test_around_changes_that_are_unlike_others(shift):

@@ -4,6 +4,7 @@ from homelab_autoscaler.cli.failure import UsageError
 from homelab_simulation.run_sandbox import SandboxFlags, run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
