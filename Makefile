@@ -225,7 +225,7 @@ $(NEWEST)/.installed: $(TEST_LOCKS:%=requirements/%.lock) $(PROJECT_ENV)
 
 .PHONY: test-newest-python
 test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest supported Python (needs micromamba)
-	@$(NEWEST)/bin/python -m pytest test/unit
+	@$(NEWEST)/bin/python -m pytest --suite=short test/unit
 
 ##@ Other checks
 

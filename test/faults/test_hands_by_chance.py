@@ -1,7 +1,7 @@
 """Hands and refusals in any order, at any moment, while claims come and go: no machine is stranded, none is powered
 wrongly. On virtual time, with true numbers.
 
-A few seeds with every change, among them those that once found something; `HANDS_SEEDS=25` runs so many,
+`make test-all` runs a few seeds, among them those that once found something; `HANDS_SEEDS=25` runs so many,
 `HANDS_FIRST=7` begins with another one.
 """
 

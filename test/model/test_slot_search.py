@@ -1,6 +1,6 @@
 """Every state of a slot that few changes of mind and few faults can lead to keeps the rules.
 
-For every change each start takes one of its wider bounds: `MODEL_SEED` chooses another one, `MODEL_WHOLE=1` takes all.
+By default each start takes one of its wider bounds: `MODEL_SEED` chooses another one, `MODEL_WHOLE=1` takes all.
 `MODEL_INTENTS`, `MODEL_FAULTS`, `MODEL_HANDS` and `MODEL_SECONDS` (of processor time, for each start) go further. Run
 with `-s` to see how much was explored.
 """

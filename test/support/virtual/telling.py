@@ -1,7 +1,7 @@
 """Tells a story to the operator on virtual time: one loop, no threads, the same steps in every run.
 
 What is left out beside `lab.telling`: the runtime's threads, queues, caches and its election. What is gained: a plan
-takes a fraction of a second of one processor, so that the whole set of plans is run with every change.
+takes a fraction of a second of one processor.
 """
 
 from __future__ import annotations

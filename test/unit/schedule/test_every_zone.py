@@ -1,6 +1,6 @@
 """Schedules by chance around every change of every zone's clocks, against minute by minute reading of the wall clock.
 
-`make test` takes a sample; SCHEDULE_WHOLE=1 takes everything, SCHEDULE_SEED other schedules.
+By default it takes a sample; SCHEDULE_WHOLE=1 takes everything, SCHEDULE_SEED other schedules.
 """
 
 from __future__ import annotations
