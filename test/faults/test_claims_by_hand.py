@@ -131,6 +131,7 @@ def test_the_grace_of_a_ready_machine_that_went_off_is_one_boot_window_of_its_ow
 # --- a machine that is on already -----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_a_claim_for_a_machine_that_is_on_waits_one_lock_window_and_then_commits_before_it_is_ready(cluster):
     """A power-off that nobody sees any more may be under way."""

@@ -127,6 +127,7 @@ def deletes_claim(method, target, body):
     return method == "DELETE" and "/nodeclaims/" in target
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-92")
 def test_more_time_that_is_given_in_the_last_instant_is_given(cluster):
     cluster.machine()

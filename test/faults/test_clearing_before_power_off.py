@@ -154,6 +154,7 @@ def test_a_limit_that_passed_while_nobody_led_leads_to_the_release(cluster, forc
     ends_well(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("who", ["a person", "the autoscaler"])
 def test_a_cordon_that_somebody_else_set_first_is_as_good_as_ours(cluster, who):
     cluster.machine()

@@ -130,6 +130,7 @@ def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-114")
 def test_a_namespace_deleted_before_its_machines_are_off_goes_when_they_are_switched_off_by_hand(cluster):
     cluster.machine()

@@ -299,6 +299,7 @@ def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_m
         assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-166")
 def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules(cluster):
     cluster.machine()
@@ -315,6 +316,7 @@ def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules
     assert commands_of_jobs(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-101")
 def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_back(cluster):
     cluster.machine()

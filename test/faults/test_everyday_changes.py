@@ -58,6 +58,7 @@ def declare_next_door(cluster, *machines, **pool):
     return cluster.beside("attic")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("adopts", [False, True])
 def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_first_alone(cluster, adopts):
     other = declare_next_door(
@@ -120,6 +121,7 @@ def test_a_machine_that_boots_under_a_new_name_is_switched_off_and_serves_once_i
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wanted", [False, True])
 def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told(cluster, wanted):
     claim = cluster.ready(cluster.machine(says=SAYS))

@@ -157,6 +157,7 @@ def test_a_prolonged_freeze_and_a_second_one_take_nothing_either(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-3")
 def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluster):
     cluster.machine()
@@ -200,6 +201,7 @@ def makes_job(method, target, body):
     return method == "POST" and target.partition("?")[0].endswith("/jobs") and "dryRun" not in target
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("kills", [False, True])
 @pytest.mark.parametrize("kind", ["startup", "shutdown"])

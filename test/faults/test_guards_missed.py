@@ -81,6 +81,7 @@ def test_a_streak_that_has_no_bound(monkeypatch):
     assert "ledger" in " ".join(boundless.outcome.differences(clean.outcome))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-129")
 def test_a_message_that_tells_a_secret(monkeypatch):
     fail = ClaimRecorder.fail
@@ -117,6 +118,7 @@ def test_a_schedule_that_ends_nothing(monkeypatch):
     assert "H2" in violations("deleted_while_it_serves")
 
 
+@pytest.mark.slow
 def test_a_schedule_that_does_not_remember_that_an_end_was_its_own(monkeypatch):
     def take_away(patch):
         patch.setattr(Situation, "new_end", False)

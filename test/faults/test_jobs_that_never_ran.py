@@ -36,6 +36,7 @@ def test_a_boot_whose_image_cannot_be_pulled_fails_at_its_time_and_owes_no_shutd
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("after", [10, 30, 150])
 def test_a_boot_withdrawn_while_its_image_cannot_be_pulled_owes_no_shutdown(cluster, after):
     cluster.machine()
@@ -87,6 +88,7 @@ def test_a_boot_withdrawn_in_the_moment_of_its_power_command_is_reversed(cluster
     assert commands_of_jobs(cluster) in ([], ["off"], ["on", "off"])
 
 
+@pytest.mark.slow
 def test_a_pod_taken_away_by_force_while_its_script_runs_has_run(cluster):
     cluster.machine()
     cluster.script("on", "m", hangs=True)

@@ -88,6 +88,7 @@ def test_a_controller_that_suspends_whatever_runs_gets_one_command_per_attempt(c
     assert cluster.condition(cluster.slot(), "NeedsHuman")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("meddle", [sweep, suspend])
 def test_a_boot_whose_job_is_lost_is_no_verdict_and_is_not_sent_again(cluster, meddle, then):
     cluster.machine()

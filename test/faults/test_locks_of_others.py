@@ -132,6 +132,7 @@ def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=500)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-38")
 def test_nonsense_that_somebody_writes_every_minute_does_not_hold_a_slot_for_ever(cluster):
     cluster.machine()

@@ -395,6 +395,7 @@ def test_what_would_cut_a_machine_that_sleeps_is_refused(cluster, place):
     cluster.machine("n", slot=slot)
 
 
+@pytest.mark.slow
 def test_a_machine_that_should_restart_its_kubelet_and_does_not_fails_with_the_hint(cluster):
     cluster.machine(slot=by_redfish("m", sleep="restart"), boot_seconds=5, suspends=True)
     cluster.unclaim(cluster.ready())

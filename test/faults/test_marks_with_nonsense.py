@@ -76,6 +76,7 @@ def test_a_machine_that_was_just_told_to_go_is_not_told_again_when_job_and_ledge
     cluster.until("free", lambda: at_rest(cluster, by_us=False), within=1200)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-175")
 def test_spoiling_the_ledger_buys_no_further_shutdowns_of_a_machine_that_stays_on(cluster):
     cluster.machine()
@@ -91,6 +92,7 @@ def test_spoiling_the_ledger_buys_no_further_shutdowns_of_a_machine_that_stays_o
     assert len([name for name in made(cluster) if "shutdown" in name]) <= 6
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101", "FIELD-176")
 @pytest.mark.parametrize("text", [*GARBAGE, "far"])
 def test_a_machine_that_was_given_back_gets_its_grace_when_the_end_of_it_cannot_be_read(cluster, text):

@@ -290,6 +290,7 @@ def test_a_ready_machine_is_ended_neither_by_a_deadline_nor_by_the_number_of_its
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-57", "STATE-64", "STATE-111")
 def test_a_boot_without_a_deadline_that_comes_to_no_end_is_ended_by_force(cluster):
     """Its Job is gone and its node never comes: neither is a verdict, and nobody set a limit."""

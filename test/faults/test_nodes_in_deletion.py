@@ -51,6 +51,7 @@ def test_a_machine_whose_old_node_object_lingers_is_not_switched_on_and_boots_on
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 def test_waiting_for_a_node_object_to_go_costs_no_write_while_nothing_happens(cluster):
     leftover(cluster)
     cluster.run(600)

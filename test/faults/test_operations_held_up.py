@@ -196,6 +196,7 @@ def test_shutdowns_that_nobody_claimed_for_are_counted_on_the_slot_until_the_mac
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_a_machine_that_keeps_coming_back_is_switched_off_six_times_an_hour_and_no_more(cluster):
     """Over all claims of the slot, and whoever switches it on."""

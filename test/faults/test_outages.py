@@ -48,7 +48,6 @@ class Outage:
             self.cluster.run(seconds / 6)
         operator.client.transport.before = lambda *_: None
         operator.held.clear()
-        self.cluster.run(1)
 
 
 @pytest.mark.parametrize(("how", "minutes"), [(away, 1), (read_only, 10), (away, 60)])
@@ -134,6 +133,7 @@ def test_a_status_write_that_conflicts_again_and_again_is_made_from_a_fresh_read
     assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-20")
 @pytest.mark.parametrize("seed", range(5))
 def test_events_that_come_twice_and_in_any_order_across_kinds_change_nothing(cluster, seed):

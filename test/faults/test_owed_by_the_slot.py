@@ -107,6 +107,7 @@ def test_a_debt_that_cannot_be_read_is_one_until_a_shutdown_proves_the_opposite(
     assert debt(cluster) is None
 
 
+@pytest.mark.slow
 def test_a_debt_that_cannot_be_read_does_not_touch_a_machine_that_is_wanted(cluster):
     cluster.machine()
     claim = cluster.ready()

@@ -107,6 +107,7 @@ def test_one_refused_eviction_keeps_nobody_else_on_the_node(cluster):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
+@pytest.mark.slow
 def test_a_pod_whose_end_hangs_is_named_and_holds_the_drain_no_longer_than_its_limit(cluster):
     """Its kubelet does not end it: deletion was accepted, and nothing follows."""
     cluster.group(drain={"timeout": "3m", "force": True})

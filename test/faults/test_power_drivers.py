@@ -155,6 +155,7 @@ def redirected(cluster, form, way):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-157")
 @pytest.mark.parametrize("form", ["driver", "script"])
 @pytest.mark.parametrize("way", ["on", "off"])
@@ -182,6 +183,7 @@ def test_a_job_does_what_its_slot_says_when_it_is_released(cluster, form, way, k
     assert cluster.commands("other") == [way]
 
 
+@pytest.mark.slow
 def test_a_device_has_a_moment_between_two_jobs(driven):
     driven.machine("n", slot=by_redfish("n"))
     driven.claim("m")
@@ -315,6 +317,7 @@ def test_a_machine_that_was_on_already_and_does_not_come_may_hang(driven):
     driven.until("off", lambda: at_rest(driven), within=600)
 
 
+@pytest.mark.slow
 def test_an_owner_who_takes_the_machine_before_it_would_be_cut_keeps_it(cluster):
     """The system ignores the request to go; the cut would follow a minute later."""
     device = by_redfish("m")
@@ -359,6 +362,7 @@ def test_a_driver_needs_no_registry_where_the_manager_runs(driven):
     assert pod["containers"][0]["imagePullPolicy"] == "IfNotPresent"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("pod_takes", "waited"), [(10, 10), (600, 30)])
 def test_pods_that_are_deleted_at_the_limit_have_their_grace_and_no_more_than_half_a_minute(driven, pod_takes, waited):
     driven.group(drain={"timeout": "20s"})

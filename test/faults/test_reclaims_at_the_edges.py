@@ -47,6 +47,7 @@ def lead_from_it(cluster):
     cluster.restart()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-21")
 @pytest.mark.usefixtures("claim")
 def test_the_manager_clears_its_own_node_and_goes_last(cluster):
@@ -59,6 +60,7 @@ def test_the_manager_clears_its_own_node_and_goes_last(cluster):
     assert cluster.get(NodeReclaim, "m").status.phase == "Held"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
     "unfit",
@@ -112,6 +114,7 @@ def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     cluster.until("no trace", lambda: config(cluster) is None, within=30)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("written", ["/nodes/node-m", "/configmaps/"])

@@ -347,6 +347,7 @@ def test_who_asks_again_gets_the_machine_once_and_keeps_it(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-50")
 def test_who_asks_while_the_machine_returns_has_it(workstation):
     cluster = workstation
@@ -505,6 +506,7 @@ def test_a_power_job_that_comes_after_the_machine_was_cleared_goes_too(workstati
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-39")
 def test_a_reclaim_that_is_older_than_its_slot_holds_it_from_the_first_moment(cluster):
     cluster.machine(on=True, declare=False)
@@ -620,6 +622,7 @@ def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-57")
 def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
     cluster = workstation
@@ -655,6 +658,7 @@ def test_a_machine_that_was_on_before_its_window_stays_on_after_it(workstation, 
     assert commands_of_jobs(cluster) == []
 
 
+@pytest.mark.slow
 def test_a_machine_that_a_window_took_over_in_vain_is_still_its_owners(workstation):
     cluster = workstation
     cluster.in_loop(lambda: cluster.at("m").press_button())

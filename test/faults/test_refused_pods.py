@@ -41,6 +41,7 @@ def held(cluster):
     return {c.type for c in cluster.slot().status.conditions if c.status == "True"}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
 def test_a_boot_whose_pod_is_refused_says_so_within_half_a_minute_and_is_tried_again_until_it_heals(cluster, words):
     cluster.machine()

@@ -76,6 +76,7 @@ def test_a_boot_that_was_refused_to_its_deadline_names_the_refusal_and_is_no_fai
     assert cluster.slot().status.last_claim.streak_at is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-168")
 @pytest.mark.parametrize("withdrawn", [False, True])
 @pytest.mark.parametrize("request_", [JOBS, FINALIZER], ids=["job", "finalizer"])
@@ -98,6 +99,7 @@ def test_a_boot_that_never_had_a_job_owes_no_shutdown(cluster, refuser, request_
     assert commands_of_jobs(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-159")
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.matrix

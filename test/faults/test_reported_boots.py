@@ -99,6 +99,7 @@ def test_a_pool_whose_machines_never_get_ready_never_has_more_of_them_on_than_as
     assert all(cluster.power(f"m{number}") == "off" for number in range(4)), "no failed boot is left running"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_a_machine_that_joins_long_after_its_claim_was_collected_is_cordoned_and_switched_off(cluster):
     cluster.machine(boot_seconds=60)

@@ -126,6 +126,7 @@ def test_a_shutdown_script_that_says_yes_and_does_nothing_releases_no_claim(clus
     assert cluster.commands().count("off") == 3
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-213", "FIELD-126")
 def test_without_the_operator_a_claim_is_freed_by_the_documented_annotation_once_it_runs_again(cluster):
     cluster.machine(boot_seconds=20)

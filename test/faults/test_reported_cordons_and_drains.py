@@ -169,6 +169,7 @@ def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_a_node_object_that_is_kept_comes_back_without_our_marks(cluster):
     cluster.group(deleteNodeObjects=False)

@@ -105,6 +105,7 @@ def test_a_machine_that_lost_its_power_in_a_drain_is_ready_by_what_its_kubelet_s
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-19")
 def test_how_long_a_pod_may_outstay_its_end_is_a_setting(cluster):
     cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})

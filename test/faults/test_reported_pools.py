@@ -67,6 +67,7 @@ def test_a_status_write_that_fails_once_is_made_again_from_a_fresh_read(cluster,
     assert cluster.slot().status.activations_total == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-103", "FAULT-55", "FIELD-145")
 def test_a_whole_pool_that_goes_silent_for_twenty_minutes_loses_nothing(cluster):
     names = pool(cluster, 4)
@@ -200,6 +201,7 @@ def test_a_machine_that_reboots_by_itself_keeps_its_claim_and_hears_no_command(c
     assert cluster.commands("b") == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-222", "FIELD-178")
 def test_the_machine_that_the_operator_runs_on_is_switched_off_only_after_it_has_moved(cluster):
     cluster.machine()

@@ -30,6 +30,7 @@ def made(cluster, what):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-45", "FAULT-18", "FIELD-72")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("leader_change", [False, True])
@@ -68,6 +69,7 @@ def test_views_that_lag_through_a_shutdown_send_one_command(cluster, kind):
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-11", "FIELD-75")
 @pytest.mark.parametrize("seconds", [10, 60])
 def test_an_old_view_of_a_deleted_claim_does_nothing_to_the_machine_of_its_successor(cluster, seconds):

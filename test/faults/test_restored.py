@@ -105,6 +105,7 @@ def test_an_old_shutdown_job_runs_again_and_its_slot_is_free_after_it(going_off_
     cluster.ready()
 
 
+@pytest.mark.slow
 def test_with_the_steps_of_the_page_no_machine_is_switched(going_off_then):
     cluster = going_off_then
     freeze(cluster, "restored")

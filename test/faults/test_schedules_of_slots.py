@@ -168,6 +168,7 @@ def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(servi
     cluster.until("back", lambda: phase(cluster) == "Active")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-13")
 def test_a_schedule_that_is_deleted_takes_its_own_claim_with_it(serving):
     cluster = serving
@@ -414,6 +415,7 @@ def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(servi
     assert cluster.commands() == ["on", "off", "on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-24")
 def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_the_window(serving):
     cluster = serving
@@ -693,6 +695,7 @@ def test_no_schedule_switches_a_protected_machine_off(serving):
     assert (cluster.commands(), cluster.power()) == (["on"], "up")
 
 
+@pytest.mark.slow
 def test_of_many_windows_that_open_at_once_all_claims_come_first_and_nobody_else_waits(cluster):
     many = [f"w{number}" for number in range(FEW + 3)]
     for name in many:

@@ -53,6 +53,7 @@ def test_a_group_that_is_deleted_stays_until_its_machines_are_off(cluster, phase
     cluster.until("the group is gone", lambda: cluster.get(Group, "pool") is None)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-104")
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_group_that_a_hand_takes_away_and_puts_back_changes_nothing_but_the_time(cluster, phase):
@@ -245,6 +246,7 @@ def test_a_lock_that_another_manager_takes_in_a_long_gate_leads_to_no_second_com
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-44")
 def test_marks_of_another_version_are_kept_and_a_lock_that_it_took_is_respected(cluster):
     """An upgrade that is taken back: what the newer one wrote must neither stop this one nor be lost by it."""

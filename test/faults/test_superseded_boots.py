@@ -109,6 +109,7 @@ def test_a_job_whose_container_does_not_come_to_run_keeps_the_newer_claim_no_lon
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(cluster):
     cluster.machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))

@@ -36,6 +36,7 @@ STEPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
 @pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("step", STEPS)

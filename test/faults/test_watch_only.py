@@ -45,6 +45,7 @@ def touched(cluster):
     return [write for write in cluster.operator.client.transport.writes if any(part in write for part in TOUCHED)]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_a_claim_waits_with_what_would_be_done_and_is_served_by_the_first_manager_that_acts(cluster):
     cluster.machine()

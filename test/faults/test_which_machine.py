@@ -73,6 +73,7 @@ def test_a_boot_that_meets_the_machine_of_another_slot_fails_at_its_gate_and_wai
     assert not cluster.node("a").spec.unschedulable
 
 
+@pytest.mark.slow
 def test_everything_goes_on_when_the_machine_has_its_own_name_again(cluster):
     claim = mixed_up(cluster)
     cluster.unclaim(claim)
@@ -273,6 +274,7 @@ def test_machines_whose_names_went_round_are_not_switched_off_for_each_other(clu
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
+@pytest.mark.slow
 def test_names_that_were_swapped_for_good_are_so_once_both_records_are_gone(cluster):
     claims = gone_round(cluster, {"a": "b", "b": "a"})
     gone = MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE: None}}})

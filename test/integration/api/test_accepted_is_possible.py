@@ -192,6 +192,7 @@ PLACED = {
 }
 
 
+@pytest.mark.slow
 def test_whatever_is_accepted_as_a_driver_can_be_created_as_a_job(api):
     numbers = itertools.count()
     taken = itertools.count()

@@ -106,6 +106,7 @@ def test_pitfall_7_only_the_machine_that_is_named_goes(day):
     assert sorted(day.running()) == sorted([pods[0], pods[2]])
 
 
+@pytest.mark.slow
 def test_pitfall_8_sizes_never_disagree_for_long_through_a_whole_day(day):
     day.group(slots=4)
     day.broken.add("lab-1")

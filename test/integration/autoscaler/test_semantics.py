@@ -229,6 +229,7 @@ def test_4_6_a_deletion_that_outlasts_the_autoscalers_memory_is_asked_for_again_
     assert day.running() == [kept]
 
 
+@pytest.mark.slow
 def test_4_6_min_size_is_kept(day):
     day.group(slots=2, minSize=1)
     names_of_pods = [day.pod(), day.pod()]
@@ -406,6 +407,7 @@ def test_a_slot_moved_to_another_group_moves_with_its_claim(running):
     assert day.journal("SizeNotFixed") == []
 
 
+@pytest.mark.slow
 def test_a_group_that_is_being_deleted_stays_until_its_machines_are_gone(running):
     day = running
     group = day.store.get(Group, "lab", "pool")
