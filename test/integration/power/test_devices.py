@@ -2,7 +2,6 @@
 
 import pwd
 
-import pytest
 from partners.http import HomeAssistant, Proxmox, Redfish, Shelly
 from partners.ssh import SshMachine
 from partners.talos import TalosMachine
@@ -127,7 +126,6 @@ def test_nothing_is_said_to_a_host_with_another_key(desk, tmp_path):
         assert "power hostkey" in desk.said[-1]
 
 
-@pytest.mark.slow
 def test_a_command_for_talos_goes_through_another_machine(desk, tmp_path, monkeypatch):
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
@@ -146,7 +144,6 @@ def test_a_machine_behind_another_is_silent_or_has_a_closed_port(desk, tmp_path,
         assert desk.switch(machine, Way.OFF, node="10.0.0.31", endpoints=["127.0.0.1"]) is Exit.CONNECTION, desk.said
 
 
-@pytest.mark.slow
 def test_a_container_whose_user_has_no_name_speaks_ssh(desk, tmp_path, monkeypatch):
     with SshMachine(tmp_path) as host:
         for name in ("HOME", "LOGNAME", "USER", "LNAME", "USERNAME"):

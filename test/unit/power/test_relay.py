@@ -1,6 +1,6 @@
 import pytest
 
-from homelab_autoscaler.power.driver import ConnectError, RefusedError, Says, SettingError, UnprovenError
+from homelab_autoscaler.power.driver import BusyError, ConnectError, RefusedError, Says, SettingError, UnprovenError
 from homelab_autoscaler.power.relay import PAUSE, RelaySwitching
 from homelab_autoscaler.power.switching import IDLE, Cutting
 
@@ -108,3 +108,63 @@ def test_a_question_about_the_machine_is_answered_by_its_meter(plug, relay, draw
     plug.power, plug.draws = relay, draws
     assert RelaySwitching(plug, LIMIT).look(Cutting(below=below)) is says
     assert plug.ledger == []
+
+
+def test_draw_equal_to_the_idle_threshold_counts_as_running(plug):
+    plug.draws = 8.0
+    assert RelaySwitching(plug, LIMIT).look(Cutting(below=8)) is Says.ON
+    assert on(plug, below=8) == "was on already: it draws 8 W"
+    plug.power = Says.OFF
+    assert on(plug, below=8) == "the relay is on, and the machine draws 8 W"
+
+
+def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_boot(plug):
+    plug.time.now, plug.runs, plug.follows = 100, False, {"on": 0, "off": 0}
+    with pytest.raises(UnprovenError, match="draws only 2 W"):
+        on(plug, below=BELOW)
+    assert (plug.ledger, plug.time.now) == ([("off", 130), ("on", 140)], 200.5)
+
+
+@pytest.mark.parametrize(
+    ("draws", "failure", "deadline", "message", "end"),
+    [
+        (60.0, None, 51, "still draws 60 W", 21),
+        (60.0, None, 50, "still draws 60 W", 21),
+        (2.0, None, 21, "was not low for 30 s", 21),
+        (2.0, None, 20, "was not low for 30 s", 21),
+        (2.0, BusyError("busy"), 21, "busy", 21),
+        (2.0, BusyError("busy"), 20, "busy", 21),
+    ],
+)
+def test_relay_stays_on_if_idle_cannot_be_confirmed_before_the_deadline(plug, draws, failure, deadline, message, end):
+    plug.draws, plug.errors["watts"] = draws, failure
+    with pytest.raises(RefusedError, match=message):
+        RelaySwitching(plug, deadline).off(Cutting(below=BELOW))
+    assert (plug.ledger, plug.time.now) == ([], end)
+
+
+def test_open_relay_must_show_less_than_five_watts_before_the_deadline(plug):
+    plug.follows["off"], plug.draws = 0, lambda _: 5.0
+    with pytest.raises(UnprovenError, match="still shows 5 W"):
+        RelaySwitching(plug, 9.5).off(Cutting(running=True))
+    assert plug.time.now == 9.5
+    plug.power, plug.draws, plug.errors["watts"] = Says.ON, lambda _: 4.9, [BusyError(), ConnectError()]
+    assert "went off" in off(plug, running=True)
+    assert plug.time.now == 11
+    plug.power, plug.draws = Says.ON, None
+    assert "went off" in off(plug, running=True)
+
+
+@pytest.mark.parametrize("relay", [Says.ON, Says.OFF])
+def test_power_on_is_not_proven_without_an_idle_threshold(plug, relay):
+    plug.power, switching = relay, RelaySwitching(plug, LIMIT)
+    switching.on(Cutting())
+    assert not switching.proven
+
+
+def test_plug_without_a_meter_cannot_confirm_that_the_machine_runs(plug):
+    plug.draws = None
+    assert RelaySwitching(plug, LIMIT).look(Cutting(below=BELOW)) is Says.UNKNOWN
+    plug.power = Says.OFF
+    with pytest.raises(UnprovenError, match="draws nothing that its meter would show"):
+        on(plug, below=BELOW)

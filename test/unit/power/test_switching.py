@@ -166,3 +166,59 @@ def test_credentials_that_were_good_may_be_refused_while_a_system_goes(device):
     device.power = Says.ON
     device.errors["read"] = [None, CredentialsError("no logins now")]
     assert "went off" in off(device)
+
+
+@pytest.mark.parametrize(
+    ("operation", "error", "deadline", "end"),
+    [
+        ("read", ConnectError, 400, 130.5),
+        ("read", BusyError, 109.5, 109.5),
+        ("on", BusyError, 400, 160.5),
+        ("on", BusyError, 109.5, 109.5),
+        ("on", ConnectError, 400, 160.5),
+        ("on", ConnectError, 109.5, 109.5),
+        ("on", RefusedError, 400, 100),
+        ("on", FailedError, 400, 100),
+    ],
+)
+def test_only_temporary_errors_are_retried_and_not_past_the_deadline(device, operation, error, deadline, end):
+    device.time.now, device.errors[operation] = 100, error("failed")
+    with pytest.raises(error, match=r"^failed$"):
+        Switching(device, deadline).on(Cutting())
+    assert device.time.now == end
+
+
+@pytest.mark.parametrize(("deadline", "end"), [(400, 30.5), (9.5, 9.5)])
+def test_silent_host_is_polled_for_30_seconds_or_until_the_deadline(device, deadline, end):
+    device.power = Says.SILENT
+    with pytest.raises(NobodyError, match="nobody answered for 30 s"):
+        Switching(device, deadline).off(Cutting())
+    assert device.time.now == end
+
+
+@pytest.mark.parametrize(("after", "forced_at", "seconds"), [(9.5, 109.5, 12), (10, 112.5, 16)])
+def test_power_off_is_forced_at_the_first_poll_after_the_grace_period(device, after, forced_at, seconds):
+    device.time.now, device.power, device.follows["off"] = 100, Says.ON, None
+    assert off(device, after=after) == f"was cut, as its device says, after {seconds} s"
+    assert device.ledger == [("off", 100), ("cut", forced_at)]
+
+
+@pytest.mark.parametrize(("after", "what"), [(None, "took the command to go off"), (1, "was cut")])
+def test_timeout_message_names_the_last_command_and_the_time_waited(device, after, what):
+    device.time.now, device.power, device.follows = 100, Says.ON, {"off": None, "cut": None}
+    with pytest.raises(UnprovenError, match=f"^the machine {what}, and its device still says on after 10 s"):
+        Switching(device, 109.5).off(Cutting(after=after))
+
+
+def test_only_ten_seconds_of_uninterrupted_silence_count_as_off(device):
+    device.time.now, device.power, device.follows["off"], device.silence_proves = 100, Says.SILENT, None, True
+    device.told = [Says.ON, Says.ON, Says.SILENT, Says.ON]
+    assert off(device) == "took the command and fell silent after 6 s"
+    assert device.time.now == 115.5
+
+
+@pytest.mark.parametrize(("power", "proven"), [(Says.OFF, True), (Says.UNKNOWN, False)])
+def test_result_is_proven_only_if_the_device_reports_it(device, power, proven):
+    device.power, switching = power, Switching(device, LIMIT)
+    switching.on(Cutting())
+    assert switching.proven is proven

@@ -183,3 +183,18 @@ def test_what_the_kernel_tells_is_what_it_lists_elsewhere():
         assert int((Path("/sys/class/net") / one.name / "flags").read_text(), 16) & UP == one.flags & UP
     (loopback,) = [one for one in links() if one.flags & LOOPBACK]
     assert ip_interface("127.0.0.1/8") in loopback.addresses
+
+
+def test_only_the_subnet_of_the_last_address_is_used_on_an_interface_with_several():
+    found = [link(2, "eth0", "", "10.0.0.7/24", "10.0.1.1/30")]
+    assert routes(found, last_address="10.0.1.2") == [Route(2, "10.0.1.3")]
+
+
+@pytest.mark.parametrize(
+    ("address", "message", "seconds"), [("", "its address is not known", 0), ("127.0.0.1", "nobody beside this", 3)]
+)
+def test_probe_reports_why_no_mac_address_was_found(address, message, seconds):
+    tools = Tools((), Passing())
+    code, text = carry_out(PowerOrder(Way.ASK, (Step("wakeOnLan", {"mac": MAC, "lastAddress": address}),), 60), tools)
+    assert (code, tools.sent, tools.clock.now) == (Exit.DONE, False, seconds)
+    assert message in text

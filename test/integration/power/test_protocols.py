@@ -1,0 +1,368 @@
+"""Requests that the drivers send and their handling of each response, checked against scripted loopback servers."""
+
+import contextlib
+import hashlib
+import json
+import socket
+import socketserver
+import threading
+
+import pytest
+from partners.http import PASSWORD, HttpPartner
+from partners.ssh import SshMachine
+from pyasn1.codec.ber import decoder, encoder
+from pysnmp.proto.api import v2c
+
+from homelab_autoscaler.power.digest import digest_answer
+from homelab_autoscaler.power.driver import Exit, PowerError
+from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.order import Way
+
+SECRET = {"username": "admin", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
+
+
+@pytest.fixture
+def run(desk):
+    """Call driver methods in order. Return one result per method, or the first error as `Type: message`."""
+
+    def call(name, settings, methods):
+        kind = driver_class(name)
+        try:
+            driver = kind(kind.model.model_validate({"secretName": "device", **settings}), desk.tools(SECRET))
+            with contextlib.closing(driver):
+                return [getattr(driver, method)() for method in methods.split()]
+        except PowerError as error:
+            return f"{type(error).__name__}: {error}"
+
+    return call
+
+
+def assert_result(actual, expected):
+    """An expected error is written as `Type: part of the message`."""
+    if isinstance(expected, str):
+        kind, _, message = expected.partition(": ")
+        assert str(actual).startswith(f"{kind}: ") and message in actual, actual  # noqa: PT018
+    else:
+        assert actual == expected
+
+
+class WebServer(HttpPartner):
+    """Serves `pages`: the end of a URL maps to a body, to (status, body, *headers), or to None to disconnect."""
+
+    def __init__(self, pages):
+        super().__init__(None)
+        self.pages, self.bodies, self.logins = pages, [], []
+
+    def serve(self, request, method):
+        body = request.rfile.read(int(request.headers.get("Content-Length", 0))).decode()
+        self.bodies += [body] if method == "POST" else []
+        self.logins.append(request.headers.get("Authorization"))
+        page = next((page for end, page in self.pages.items() if (request.path + body).endswith(end)), (404, ""))
+        request.close_connection = page is None
+        if page is not None:
+            status, content, *headers = page if isinstance(page, tuple) else (200, page)
+            data = (content if isinstance(content, str) else json.dumps(content)).encode()
+            request.send_response(status)
+            for header in (*headers, ("Content-Length", len(data))):
+                request.send_header(*header)
+            request.end_headers()
+            request.wfile.write(data)
+
+
+def system(power="On", **reset):
+    members = {"Members": [{"@odata.id": "/Systems/1/"}, {}, None]}
+    actions = {"#ComputerSystem.Reset": {"target": "/reset", **reset}}
+    return {"/Systems": members, "/1/": {"PowerState": power, "Actions": actions}, '"}': (204, "")}
+
+
+def button_only(power):
+    parameters = [None, {"Name": "Other"}, {"Name": "ResetType", "AllowableValues": ["ForceOn", "PushPowerButton"]}]
+    return {**system(power, **{"@Redfish.ActionInfo": "/info"}), "/info": {"Parameters": parameters}}
+
+
+def task(status, result=None):
+    pages = {"/start": {"data": "T"}, "/current": {"data": {"status": "running"}}}
+    return {**pages, "/T/status": {"data": {"status": status, "exitstatus": result}}}
+
+
+def tasmota(relays, **energy):
+    return {"Status%200": {"StatusSTS": relays, "StatusSNS": {"ENERGY": energy}}}
+
+
+def sensor(state, unit=None):
+    return {".a": {"state": "on"}, ".b": {"state": state, "attributes": {"unit_of_measurement": unit}}}
+
+
+BMC, VM = ("redfish", {}), ("proxmox", {"node": "pve", "vmid": 101})
+SHELLY, SHELLY_1, SHELLY_2 = (("plug", {"kind": "shelly", "entity": entity}) for entity in (None, "1", "2"))
+TASMOTA, TASMOTA_2 = (("plug", {"kind": "tasmota", "entity": entity, "secretName": None}) for entity in (None, "2"))
+HOUSE = ("plug", {"kind": "homeassistant", "entity": "s.a", "powerEntity": "s.b", "energyEntity": "s.b"})
+TWO_RELAYS = {"/shelly": {}, "/status": {"relays": [{"ison": False}, {"ison": True}], "meters": [{"power": 7}]}}
+MOVED = {"/new": {"data": {"status": "stopped"}}, "": (301, "", ("Location", "/new"))}
+ALL = "read watts watt_hours"
+
+
+@pytest.mark.parametrize(
+    ("device", "pages", "methods", "expected"),
+    [
+        (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: answered 500: busy now"),
+        (VM, {"": (502, " <html>")}, "read", "BusyError: answered 502: Bad Gateway"),
+        (VM, {"": (500, {"errors": "locked"})}, "switch_on", "RefusedError: answered 500: locked"),
+        (VM, {"": (409, {"error": "locked"})}, "switch_on", "BusyError: answered 409: locked"),
+        (VM, {"": (300, [])}, "read", "RefusedError: answered 300: Multiple Choices"),
+        (VM, {"": (403, "")}, "read", "CredentialsError: (403)"),
+        (VM, {"": None}, "read", "ConnectError: does not answer (ProtocolError"),
+        (VM, {"": None}, "switch_on", "UnprovenError: took the command"),
+        (VM, MOVED, "read", ["off"]),
+        (VM, MOVED, "switch_on", "RefusedError: answered 301"),
+        (VM, {"": (301, "", ("Location", "http://127.0.0.2/"))}, "read", "RefusedError: answered 301"),
+        (VM, {"": "text"}, "read", "SettingError: no Proxmox VE answers"),
+        (VM, {"": (500, "no such node")}, "read", "SettingError: no virtual machine 101"),
+        (VM, task("running"), "switch_on read", [None, "on"]),
+        (VM, task("stopped", "WARNINGS: 1"), "switch_on read", [None, "on"]),
+        (VM, {"=1": (400, "locked"), "/stop": {}}, "cut", "RefusedError: locked"),
+        (BMC, system("PoweringOff"), "read", ["on"]),
+        (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["off"]),
+        (BMC, {"": "text"}, "read", "SettingError: no Redfish service there"),
+        (BMC, {"": {}}, "read", "SettingError: 0 systems: set system to one of (none)"),
+        (BMC, system(target="http://127.0.0.2/"), "cut", "RefusedError: names another host"),
+        (BMC, {**system(), "/1/": {}}, "cut", "NotSupportedError: offers no reset"),
+        (BMC, button_only("PoweringOff"), "switch_off", "BusyError: between on and off"),
+        (SHELLY, TWO_RELAYS, ALL, ["off", 7, None]),
+        (SHELLY_1, TWO_RELAYS, ALL, ["on", None, None]),
+        (SHELLY_2, TWO_RELAYS, "read", "SettingError: has 2 relays"),
+        (SHELLY_1, {"/shelly": {"gen": 2}, "id=1": {"output": True}}, ALL, ["on", None, None]),
+        (SHELLY, {"": "text"}, "read", "SettingError: no Shelly answers"),
+        (("plug", {"kind": "shelly", "entity": "a"}), {}, "read", "SettingError: is no number"),
+        (TASMOTA, tasmota({"POWER1": "OFF"}, Power=[3, 4], Total=[1, 2]), ALL, ["off", 3, 1000]),
+        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3, 4], Total=9), ALL, ["on", 4, None]),
+        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3]), ALL, ["on", None, None]),
+        (TASMOTA_2, tasmota({"POWER": "ON"}), "read", "SettingError: has no relay 2"),
+        (TASMOTA, {"": None}, "read", "ConnectError: "),
+        (TASMOTA, {"": None}, "watt_hours", "ConnectError: "),
+        (TASMOTA, {"": None}, "switch_on", "UnprovenError: "),
+        (HOUSE, sensor("0.5", "kW"), ALL, ["on", 500, None]),
+        (HOUSE, sensor("none", "kW"), "watts", [None]),
+        (HOUSE, sensor("3", "Wh"), "watt_hours", [3]),
+        (HOUSE, sensor("3", "MWh"), "watt_hours", [3_000_000]),
+        (HOUSE, sensor("unavailable"), "read", "ConnectError: s.b is unavailable"),
+        (HOUSE, {"": (503, "")}, "read", "BusyError: 503"),
+        (("plug", {"kind": "homeassistant", "entity": "s.a"}), sensor("3"), ALL, ["on", None, None]),
+        (("plug", {"kind": "homeassistant", "entity": "a"}), {}, "read", "SettingError: is no entity"),
+    ],
+)
+def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages, methods, expected):
+    with WebServer(pages) as server:
+        assert_result(run(device[0], {"address": server.address, **device[1]}, methods), expected)
+
+
+@pytest.mark.parametrize(
+    ("device", "pages", "methods", "bodies"),
+    [
+        (VM, {"": {}}, "switch_off cut", ["timeout=3600", "overrule-shutdown=1"]),
+        (VM, {"=1": (400, "unknown: overrule-shutdown"), "/stop": {}}, "cut", ["overrule-shutdown=1", ""]),
+        (BMC, system(), "switch_off cut", ['{"ResetType": "GracefulShutdown"}', '{"ResetType": "ForceOff"}']),
+        (BMC, button_only("Off"), "switch_on", ['{"ResetType": "ForceOn"}']),
+        (SHELLY, {"": {"gen": 2}}, "switch_off", ['{"id": 0, "on": false}']),
+    ],
+)
+def test_http_command_uses_the_parameters_that_the_device_supports(run, device, pages, methods, bodies):
+    with WebServer(pages) as server:
+        assert set(run(device[0], {"address": server.address, **device[1]}, methods)) == {None}
+    assert server.bodies == bodies
+
+
+def test_digest_login_without_qop_follows_rfc_2069(run):
+    def md5(text):
+        return hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()
+
+    with WebServer({"": (401, "", ("WWW-Authenticate", 'Digest realm="r", nonce=n, opaque="o"'))}) as server:
+        assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: 401")
+    response = md5(f"{md5(f'admin:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
+    fields = f'username="admin", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
+    assert server.logins == [None, f"Digest {fields}, algorithm=MD5"]
+
+
+@pytest.mark.parametrize(
+    ("challenge", "length", "accepted"),
+    [("Digest nonce=n", 2048, True), ("Digest nonce=n", 2049, False), ("Digest", 0, False), ("X nonce=n", 0, False)],
+)
+def test_digest_challenge_needs_a_nonce_and_at_most_2048_characters(challenge, length, accepted):
+    assert bool(digest_answer(challenge.ljust(length), "MD5", "GET", "/", ("user", "password"))) is accepted
+
+
+@contextlib.contextmanager
+def serving(kind, handle):
+    """Run `handle(request, client_address)` for each request to a loopback port, and yield the port."""
+    with kind(("127.0.0.1", 0), lambda request, client, _: handle(request, client)) as server:
+        threading.Thread(target=server.serve_forever, args=(0.005,), daemon=True).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
+
+
+def snmp_agent(values, written, error=0):
+    """Each response follows an invalid datagram and a response to another request. The driver must ignore both."""
+
+    def handle(request, client):
+        message, _ = decoder.decode(request[0], asn1Spec=v2c.Message())
+        ((name, value),) = v2c.apiPDU.get_varbinds(v2c.apiMessage.get_pdu(message))
+        if isinstance(value, v2c.Integer):
+            written.append((str(name), int(value)))
+        response = v2c.apiMessage.get_response(message)
+        pdu = v2c.apiMessage.get_pdu(response)
+        number, found = v2c.apiPDU.get_request_id(pdu), values.get(str(name))
+        v2c.apiPDU.set_error_status(pdu, error)
+        request[1].sendto(b"invalid", client)
+        for request_id, answer in ((-1, 99), (number, found)):
+            v2c.apiPDU.set_request_id(pdu, request_id)
+            v2c.apiPDU.set_varbinds(pdu, [(name, v2c.NoSuchInstance("") if answer is None else v2c.Integer(answer))])
+            request[1].sendto(encoder.encode(response), client)
+
+    return serving(socketserver.UDPServer, handle)
+
+
+APC, CYBERPOWER = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.3", "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.3"
+EATON, RARITAN = "1.3.6.1.4.1.534.6.6.7.6.6.1.{}.0.3", "1.3.6.1.4.1.13742.6.4.1.2.1.{}.1.3"
+
+
+@pytest.mark.parametrize(
+    ("profile", "state", "states", "commands"),
+    [
+        ("apc", APC, {1: "on", 2: "off", 3: "unknown"}, [(APC, 1), (APC, 2)]),
+        ("cyberpower", CYBERPOWER, {1: "on", 2: "off"}, [(CYBERPOWER, 1), (CYBERPOWER, 2)]),
+        ("eaton", EATON.format(2), {0: "off", 1: "on", 2: "on", 3: "off"}, [(EATON.format(n), 0) for n in (4, 3)]),
+        ("raritan", RARITAN.format(3), {7: "on", 8: "off"}, [(RARITAN.format(2), n) for n in (1, 0)]),
+    ],
+)
+def test_snmp_profile_reads_and_writes_the_values_of_its_mib(run, profile, state, states, commands):
+    values, written = {}, []
+    with snmp_agent(values, written) as port:
+        settings = {"address": "127.0.0.1", "port": port, "outlet": 3, "profile": profile}
+        for value, expected in states.items():
+            values[state] = value
+            assert run("snmp", settings, "read") == [expected]
+        assert run("snmp", settings, "switch_on switch_off watts") == [None, None, None]
+    assert written == commands
+
+
+@pytest.mark.parametrize(
+    ("error", "expected"),
+    [
+        (2, "SettingError: no outlet 3"),
+        (5, "RefusedError: SNMP error 5"),
+        *((error, "CredentialsError: right to write") for error in (4, 6, 16, 17)),
+    ],
+)
+def test_snmp_error_status_becomes_a_specific_error(run, error, expected):
+    with snmp_agent({APC: 1}, [], error) as port:
+        assert_result(run("snmp", {"address": "127.0.0.1", "port": port, "outlet": 3}, "read"), expected)
+
+
+@pytest.fixture
+def closed_port():
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        yield bound.getsockname()[1]
+
+
+def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port):
+    where = f"127.0.0.1:{closed_port}"
+    pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
+    assert_result(run("snmp", pdu, "read"), f"ConnectError: nothing answers SNMP at {where} ")
+    assert_result(run("snmp", pdu, "switch_on"), "UnprovenError: no answer to the command")
+    assert_result(run("proxmox", {"address": f"http://{where}", **VM[1]}, "switch_on"), "ConnectError: NewConnection")
+    assert_result(run("mqtt", {"broker": f"mqtt://{where}", **TOPICS}, "read"), f"ConnectError: answers at {where} ")
+
+
+TOPICS = {"commandTopic": "set", "stateTopic": "out", "queryTopic": "get"}
+
+
+def mqtt_broker(states, commands, *, rejects="", unasked=False):
+    """An MQTT 5 broker with a retained ON. It publishes the next state for each query, or after each request."""
+
+    def handle(connection, _client):
+        def send(kind, body):
+            connection.sendall(bytes([kind, len(body)]) + body)
+
+        def reason(step):
+            return b"\x87" if step == rejects else b"\0"
+
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.settimeout(30)
+        with contextlib.suppress(OSError), connection.makefile("rb") as stream:
+            while header := stream.read(2):
+                kind, body = header[0], stream.read(header[1])
+                if kind == 0x10:  # CONNECT
+                    send(0x20, b"\0" + (reason("connect") if PASSWORD.encode() in body else b"\x86") + b"\0")
+                elif kind == 0x82:  # SUBSCRIBE
+                    send(0x31, b"\0\3out\0" + b'{"state": "ON"}')
+                    send(0x90, body[:2] + b"\0" + reason("subscribe"))
+                elif kind == 0x32:  # PUBLISH with QoS 1
+                    commands.append((body[2:5].decode(), body[8:].decode()))
+                    send(0x40, body[5:7] + reason("publish") + b"\0")
+                if states and (unasked or kind == 0x30) and kind != 0x10:
+                    send(0x30, b"\0\3out\0" + states.pop(0).encode())
+
+    return serving(socketserver.TCPServer, handle)
+
+
+@pytest.mark.parametrize(
+    ("settings", "states", "methods", "expected"),
+    [
+        ({}, ['{"state": "OFF", "power": 3}', "{}", "text"], "read watts read", ["off", 3, "off"]),
+        ({}, ['{"power": 3}', '{"power": "n/a"}', '{"state": true}'], "read watts read", ["unknown", None, "on"]),
+        ({"stateField": "a.b"}, ['{"a": 1}', '{"a": {"b": 0}}'], "read read", ["unknown", "off"]),
+        ({"stateField": "", "onPayload": "Up", "offPayload": "Down"}, ["UP", "down"], "read read", ["on", "off"]),
+        ({"queryTopic": None}, ['{"state": "OFF", "power": 3}'], "read watts", ["off", 3]),
+    ],
+)
+def test_mqtt_state_comes_from_live_messages_and_not_from_retained_ones(run, settings, states, methods, expected):
+    with mqtt_broker(list(states), [], unasked="queryTopic" in settings) as port:
+        assert run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS, **settings}, methods) == expected
+
+
+@pytest.mark.parametrize(
+    ("rejects", "expected", "payloads"),
+    [
+        ("", [None, None], ["ON", "OFF"]),
+        ("connect", "CredentialsError: 127.0.0.1 refuses (Not authorized)", []),
+        ("subscribe", "CredentialsError: refuses (Not authorized)", []),
+        ("publish", "RefusedError: refuses to pass on the command", ["ON"]),
+    ],
+)
+def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, rejects, expected, payloads):
+    commands = []
+    with mqtt_broker([], commands, rejects=rejects) as port:
+        assert_result(run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS}, "switch_on switch_off"), expected)
+    assert commands == [("set", payload) for payload in payloads]
+
+
+def test_invalid_ssh_settings_send_no_command(desk, tmp_path, closed_port):
+    with SshMachine(tmp_path) as host:
+        assert desk.switch(host, Way.OFF, {"ssh-privatekey": "not-a-key"}) is Exit.SETTING
+        assert desk.switch(host, Way.OFF, hostKey="ssh-ed25519 AAAAAAAA") is Exit.SETTING
+        assert desk.switch(host, Way.OFF, port=closed_port) is Exit.CONNECTION
+        assert host.said == []
+
+
+@pytest.mark.parametrize(
+    ("status", "other_host", "code", "message"),
+    [
+        (126, True, Exit.REFUSED, "ended with 126: last: check the rights of root"),
+        (127, False, Exit.REFUSED, "ended with 127: last: check the rights of root"),
+        (1, False, Exit.UNPROVEN, "ended with 1: last"),
+        (None, True, Exit.UNPROVEN, "ended with None"),
+        (None, False, Exit.UNPROVEN, "took the command to go off"),
+    ],
+)
+def test_ssh_exit_status_shows_whether_the_command_may_have_run(desk, tmp_path, status, other_host, code, message):
+    class Failing(SshMachine):
+        async def _run(self, process):
+            process.stderr.write("first\nsecond\nthird\nlast\n")
+            process.close() if status is None else process.exit(status)
+
+    with Failing(tmp_path) as host:
+        assert desk.switch(host, Way.OFF, command="halt", otherHost=other_host) is code
+    assert message in desk.said[-1]
