@@ -2,12 +2,14 @@
 
 import contextlib
 import hashlib
+import hmac
 import json
 import socket
 import socketserver
 import threading
 
 import pytest
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from partners.http import PASSWORD, HttpPartner
 from partners.ssh import SshMachine
 from pyasn1.codec.ber import decoder, encoder
@@ -337,6 +339,76 @@ def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, reject
     with mqtt_broker([], commands, rejects=rejects) as port:
         assert_result(run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS}, "switch_on switch_off"), expected)
     assert commands == [("set", payload) for payload in payloads]
+
+
+def ipmi_bmc(requests, code=0, power=0, login=0):
+    """A BMC with cipher suite 3 (IPMI 2.0, section 13) that answers each chassis command with `code` and `power`."""
+    session, zeros = {}, bytes(16)  # The BMC's random number, GUID and IV are all zero.
+
+    def sign(key, data):
+        return hmac.digest(key, data, "sha1")
+
+    def answer(message):
+        function, command = message[1] >> 2, message[5]
+        data = {0x38: [0, 1, 0x80, 4, 2, 0, 0, 0, 0], 0x3B: [0, 4], 0x3C: [0]}.get(command, [code, power, 0, 0])
+        if function != 6:
+            requests.append((function, command, *message[6:-1]))
+        parts = ([0x81, (function + 1) << 2], [0x20, message[4], command, *data])
+        return b"".join(bytes([*part, -sum(part) % 256]) for part in parts)
+
+    def respond(packet):
+        if packet[4] == 0:  # Get Channel Authentication Capabilities precedes the session.
+            return bytes(9) + b"\x10" + answer(packet[14:])
+        kind, body = packet[5], packet[16 : 16 + packet[14]]
+        if kind == 0x10:  # Open Session
+            session["id"] = body[4:8]
+            data = bytes([body[0], login if body[12] == 1 else 0x11, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
+        elif kind == 0x12:  # RAKP 1
+            random, user = body[8:24], body[24:25] + body[27:]
+            session.update(random=random, key=sign(PASSWORD.encode(), random + zeros + user))
+            proof = sign(PASSWORD.encode(), session["id"] + b"BMC1" + random + zeros * 2 + user)
+            data = bytes([body[0], 0, 0, 0]) + session["id"] + zeros * 2 + proof
+        elif kind == 0x14:  # RAKP 3
+            proof = sign(session["key"], session["random"] + b"BMC1" + zeros)[:12]
+            data = bytes([body[0], 0, 0, 0]) + session["id"] + proof
+        else:
+            key = algorithms.AES(sign(session["key"], b"\2" * 20)[:16])
+            plain = Cipher(key, modes.CBC(body[:16])).decryptor().update(body[16:])
+            data = answer(plain[: -plain[-1] - 1])
+            data += bytes([*range(1, 16 - len(data)), 15 - len(data)])
+            data = zeros + Cipher(key, modes.CBC(zeros)).encryptor().update(data)
+            signed = b"\6\xc0" + session["id"] + packet[10:14] + b"\x20\0" + data + b"\xff\xff\2\7"
+            return signed + sign(sign(session["key"], b"\1" * 20), signed)[:12]
+        return bytes([6, kind + 1, *bytes(8), len(data), 0]) + data
+
+    return serving(socketserver.UDPServer, lambda got, client: got[1].sendto(got[0][:4] + respond(got[0]), client))
+
+
+@pytest.mark.parametrize(
+    ("code", "power", "methods", "expected", "requests"),
+    [
+        (0, 0x21, "read switch_off cut", ["on", None, None], [(0, 1), (0, 2, 5), (0, 2, 0)]),
+        (0, 0x22, "read switch_on", ["off", None], [(0, 1), (0, 2, 1)]),
+        *((code, 0, "read", "NotSupportedError: ", [(0, 1)]) for code in (0xC1, 0xCC)),
+        *((code, 0, "read", "BusyError: ", [(0, 1)]) for code in (0xC0, 0xC3, 0xCE)),
+        (0xD4, 0, "read", "CredentialsError: role Operator", [(0, 1)]),
+        (0xFF, 0, "read", "RefusedError: (Unspecified)", [(0, 1)]),
+    ],
+)
+def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, power, methods, expected, requests):
+    received = []
+    with ipmi_bmc(received, code, power) as port:
+        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, methods), expected)
+    assert list(dict.fromkeys(received)) == requests  # The client repeats a request if its response is late.
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [(1, "BusyError: no session left"), (9, "CredentialsError: (Invalid role)"), (4, "ConnectError: (Invalid auth")],
+)
+def test_ipmi_login_failure_becomes_a_specific_error(run, status, expected):
+    with ipmi_bmc([], login=status) as port:
+        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, "read"), expected)
 
 
 def test_invalid_ssh_settings_send_no_command(desk, tmp_path, closed_port):
