@@ -36,7 +36,7 @@ def test_what_no_meter_shows_is_left_out(nonsense):
 def test_meter_is_not_read_when_less_than_45_seconds_remain(desk, tmp_path):
     with Shelly(tmp_path) as plug:
         desk.clock.monotonic = lambda: 100
-        assert reading(desk, plug, Way.ASK, timeout=55) == Reading()
+        assert reading(desk, plug, Way.ASK, timeout=54) == reading(desk, plug, Way.ASK, timeout=55) == Reading()
         assert reading(desk, plug, Way.ASK, timeout=56) == Reading(0, 1.5)
 
 

@@ -12,6 +12,7 @@ import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from partners.http import PASSWORD, HttpPartner
 from partners.ssh import SshMachine
+from partners.talos import TalosMachine
 from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 
@@ -20,7 +21,7 @@ from homelab_autoscaler.power.driver import Exit, PowerError
 from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.order import Way
 
-SECRET = {"username": "admin", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
+SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
 
 
 @pytest.fixture
@@ -125,6 +126,7 @@ ALL = "read watts watt_hours"
         (VM, {"=1": (400, "locked"), "/stop": {}}, "cut", "RefusedError: locked"),
         (BMC, system("PoweringOff"), "read", ["on"]),
         (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["off"]),
+        (("redfish", {"system": "2"}), system(), "read", 'SettingError: no system "2"'),
         (BMC, {"": "text"}, "read", "SettingError: no Redfish service there"),
         (BMC, {"": {}}, "read", "SettingError: 0 systems: set system to one of (none)"),
         (BMC, system(target="http://127.0.0.2/"), "cut", "RefusedError: names another host"),
@@ -133,6 +135,8 @@ ALL = "read watts watt_hours"
         (SHELLY, TWO_RELAYS, ALL, ["off", 7, None]),
         (SHELLY_1, TWO_RELAYS, ALL, ["on", None, None]),
         (SHELLY_2, TWO_RELAYS, "read", "SettingError: has 2 relays"),
+        (SHELLY_2, {"/shelly": {}, "/status": {}}, "read", "SettingError: has 0 relays"),
+        (SHELLY_1, {"/shelly": {}, "/status": {"relays": [{}, {}]}}, ALL, ["unknown", None, None]),
         (SHELLY_1, {"/shelly": {"gen": 2}, "id=1": {"output": True}}, ALL, ["on", None, None]),
         (SHELLY, {"": "text"}, "read", "SettingError: no Shelly answers"),
         (("plug", {"kind": "shelly", "entity": "a"}), {}, "read", "SettingError: is no number"),
@@ -180,8 +184,8 @@ def test_digest_login_without_qop_follows_rfc_2069(run):
 
     with WebServer({"": (401, "", ("WWW-Authenticate", 'Digest realm="r", nonce=n, opaque="o"'))}) as server:
         assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: 401")
-    response = md5(f"{md5(f'admin:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
-    fields = f'username="admin", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
+    response = md5(f"{md5(f'user:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
+    fields = f'username="user", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
     assert server.logins == [None, f"Digest {fields}, algorithm=MD5"]
 
 
@@ -411,10 +415,34 @@ def test_ipmi_login_failure_becomes_a_specific_error(run, status, expected):
         assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, "read"), expected)
 
 
+def test_mqtts_reads_the_ca_from_the_named_secret(run, closed_port):
+    settings = {"broker": f"mqtts://127.0.0.1:{closed_port}", "caSecretName": "device", **TOPICS}
+    assert_result(run("mqtt", settings, "read"), 'SettingError: no key "ca.crt"')
+
+
+@pytest.mark.parametrize(
+    ("endpoints", "message"), [(None, "is there, and its Machine API is not"), (["127.0.0.77"], "none of 127.0.0.77")]
+)
+def test_talos_host_that_refuses_connections_is_not_reported_as_off(desk, tmp_path, endpoints, message):
+    host = TalosMachine(tmp_path)
+    assert desk.switch(host, Way.OFF, node="127.0.0.77", endpoints=endpoints) is Exit.CONNECTION
+    assert message in desk.said[-1]
+    assert desk.switch(host, Way.OFF, {**host.secrets, "tls.key": host.wrong["tls.key"]}) is Exit.SETTING
+
+
+@pytest.mark.parametrize(("command", "expected"), [(None, "systemctl poweroff"), ("halt -p", "halt -p")])
+def test_ssh_runs_the_configured_command_or_poweroff(desk, tmp_path, command, expected):
+    with SshMachine(tmp_path) as host:
+        host.machine.refusing = True
+        desk.switch(host, Way.OFF, command=command)
+    assert expected in host.said[0]
+
+
 def test_invalid_ssh_settings_send_no_command(desk, tmp_path, closed_port):
     with SshMachine(tmp_path) as host:
         assert desk.switch(host, Way.OFF, {"ssh-privatekey": "not-a-key"}) is Exit.SETTING
         assert desk.switch(host, Way.OFF, hostKey="ssh-ed25519 AAAAAAAA") is Exit.SETTING
+        assert desk.switch(host, Way.ON, host.wrong, otherHost=True, command="true") is Exit.CREDENTIALS
         assert desk.switch(host, Way.OFF, port=closed_port) is Exit.CONNECTION
         assert host.said == []
 

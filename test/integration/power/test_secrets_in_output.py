@@ -2,6 +2,7 @@
 
 import base64
 import html
+import io
 import json
 import os
 import subprocess
@@ -17,7 +18,7 @@ from partners.ssh import SshMachine
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import Exit
 from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_SECRETS, PowerOrder, Step, Way
-from homelab_autoscaler.power.redaction import Redactor
+from homelab_autoscaler.power.redaction import RedactedStream, Redactor
 
 PASSWORD = "Xq7z  Wv9k&<\"'/\\+ü😀Jm4p"
 FRAGMENTS = ("Xq7z", "Wv9k", "Jm4p")
@@ -52,6 +53,16 @@ def test_redactor_removes_overlapping_values_and_single_lines_of_a_key():
     for value in ("admin", "minute-42", "", "line-one\nline-two\n"):
         redactor.add(value)
     assert redactor.redact("adminute-42, line-two, other") == "***, ***, other"
+
+
+def test_stream_redacts_a_value_that_is_split_over_writes_and_flushes_on_close():
+    output, redactor = io.StringIO(), Redactor()
+    redactor.add("hunter2")
+    with RedactedStream(output, redactor) as stream:
+        stream.write("one\nhun")
+        stream.write("ter2")
+        assert output.getvalue() == "one\n"
+    assert output.getvalue() == "one\n***\n"
 
 
 class EchoingPlug(Tasmota):

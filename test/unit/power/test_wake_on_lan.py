@@ -163,7 +163,7 @@ def test_an_interface_is_named_by_its_name():
 
 
 def test_an_interface_without_a_broadcast_address_reaches_everybody_beside_it():
-    found = [link(2, "eth0"), link(3, "eth1", "", "fd00::7/64"), link(4, "eth2", "", "10.0.0.4/31")]
+    found = [link(2, "eth0"), link(3, "eth1", "", "fd00::7/64"), link(4, "eth2", "", "10.0.0.4/31", "10.0.1.4/32")]
     assert routes(found) == [Route(index, "255.255.255.255") for index in (2, 3, 4)]
 
 
