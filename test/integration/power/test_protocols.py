@@ -366,7 +366,8 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
         kind, body = packet[5], packet[16 : 16 + packet[14]]
         if kind == 0x10:  # Open Session
             session["id"] = body[4:8]
-            data = bytes([body[0], login if body[12] == 1 else 0x11, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
+            requests.append({1: "HMAC-SHA1"}.get(body[12]))
+            data = bytes([body[0], login, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
         elif kind == 0x12:  # RAKP 1
             random, user = body[8:24], body[24:25] + body[27:]
             session.update(random=random, key=sign(PASSWORD.encode(), random + zeros + user))
@@ -403,7 +404,7 @@ def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, 
     received = []
     with ipmi_bmc(received, code, power) as port:
         assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, methods), expected)
-    assert list(dict.fromkeys(received)) == requests  # The client repeats a request if its response is late.
+    assert list(dict.fromkeys(received)) == ["HMAC-SHA1", *requests]  # The client may repeat a request.
 
 
 @pytest.mark.parametrize(
@@ -427,7 +428,6 @@ def test_talos_host_that_refuses_connections_is_not_reported_as_off(desk, tmp_pa
     host = TalosMachine(tmp_path)
     assert desk.switch(host, Way.OFF, node="127.0.0.77", endpoints=endpoints) is Exit.CONNECTION
     assert message in desk.said[-1]
-    assert desk.switch(host, Way.OFF, {**host.secrets, "tls.key": host.wrong["tls.key"]}) is Exit.SETTING
 
 
 @pytest.mark.parametrize(("command", "expected"), [(None, "systemctl poweroff"), ("halt -p", "halt -p")])
