@@ -9,7 +9,6 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from contextlib import contextmanager
 from enum import IntEnum, StrEnum
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from homelab_autoscaler.power.meter import Reading
@@ -17,6 +16,7 @@ from homelab_autoscaler.power.redaction import Redactor
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
+    from pathlib import Path
 
     from homelab_api.meta import KubeModel
 
@@ -156,8 +156,7 @@ class Tools:
 
     def optional_secret(self, name: str, key: str) -> str | None:
         """As `secret`; None if the key is not there."""
-        path = self._secrets.get(name, Path()) / key
-        if not path.is_file():
+        if name not in self._secrets or not (path := self._secrets[name] / key).is_file():
             return None
         value = path.read_text(encoding="utf-8").rstrip("\r\n")
         self.redactor.add(value)

@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import re
 from typing import Final, NamedTuple
 
 _TAIL: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
 _LARGEST: Final = 1e11
+
+
+def parse_number(value: object) -> float | None:
+    """Parse a value from a meter. Return None unless it is a finite number, so that NaN never counts as idle."""
+    try:
+        number = float(str(value))
+    except ValueError:
+        return None
+    return number if math.isfinite(number) else None
 
 
 class Reading(NamedTuple):

@@ -27,6 +27,7 @@ from homelab_autoscaler.power.driver import (
     Tools,
     UnprovenError,
 )
+from homelab_autoscaler.power.meter import parse_number
 from homelab_autoscaler.power.trust import trusting
 
 if TYPE_CHECKING:
@@ -185,7 +186,7 @@ class MqttDriver(Driver):
         state, watts = _field(text, self._settings.state_field), _field(text, self._settings.power_field)
         with self._news:
             says = self._words.get(str(state).lower(), self._last[0])
-            self._last = (says, _number(watts) if watts is not None else self._last[1])
+            self._last = (says, parse_number(watts) if watts is not None else self._last[1])
             self._heard += 1
             self._heard_at = self.tools.clock.monotonic()
             self._news.notify_all()
@@ -206,10 +207,3 @@ def _field(text: str, path: str) -> Any:
     for name in path.split("."):
         found = found.get(name) if isinstance(found, dict) else None
     return found
-
-
-def _number(value: object) -> float | None:
-    try:
-        return float(str(value))
-    except ValueError:
-        return None

@@ -22,6 +22,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     Tools,
 )
+from homelab_autoscaler.power.meter import parse_number
 from homelab_autoscaler.power.web import WebClient, basic
 
 if TYPE_CHECKING:
@@ -95,20 +96,20 @@ class _Shelly(_Relay):
     def state(self) -> tuple[Says, float | None]:
         if not self._old():
             found = _fields(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
-            return _says(found.get("output")), _number(found.get("apower"))
+            return _says(found.get("output")), parse_number(found.get("apower"))
         found = _fields(self.web.get("/status").body, "Shelly")
         relays, meters = found.get("relays") or [], found.get("meters") or []
         if self._id >= len(relays):
             raise SettingError(f"the plug has {len(relays)} relays, the first is 0: set entity")
-        watts = _number(meters[self._id].get("power")) if self._id < len(meters) else None
+        watts = parse_number(meters[self._id].get("power")) if self._id < len(meters) else None
         return _says(relays[self._id].get("ison")), watts
 
     def total(self) -> float | None:
         if not self._old():
             found = _fields(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
-            return _number((found.get("aenergy") or {}).get("total"))
+            return parse_number((found.get("aenergy") or {}).get("total"))
         meters = _fields(self.web.get("/status").body, "Shelly").get("meters") or []
-        watt_minutes = _number(meters[self._id].get("total")) if self._id < len(meters) else None
+        watt_minutes = parse_number(meters[self._id].get("total")) if self._id < len(meters) else None
         return watt_minutes and watt_minutes / 60
 
 
@@ -150,9 +151,9 @@ class _Tasmota(_Relay):
         meter = (status.get("StatusSNS") or {}).get("ENERGY") or {}
         value = meter.get(field)
         if isinstance(value, list):
-            return _number(value[self._id - 1]) if self._id <= len(value) else None
+            return parse_number(value[self._id - 1]) if self._id <= len(value) else None
         # One number of a meter with several channels is their sum, and not this machine's.
-        return None if isinstance(meter.get("Power"), list) else _number(value)
+        return None if isinstance(meter.get("Power"), list) else parse_number(value)
 
 
 class _HomeAssistant(_Relay):
@@ -189,14 +190,14 @@ class _HomeAssistant(_Relay):
         if self._settings.power_entity is None:
             return says, None
         watts, unit = self._state(self._settings.power_entity)
-        found = _number(watts)
+        found = parse_number(watts)
         return says, found * 1000 if found is not None and unit == "kW" else found
 
     def total(self) -> float | None:
         if self._settings.energy_entity is None:
             return None
         state, unit = self._state(self._settings.energy_entity)
-        found, factor = _number(state), {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}.get(unit)
+        found, factor = parse_number(state), {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}.get(unit)
         return None if found is None or factor is None else found * factor
 
 
@@ -250,10 +251,3 @@ def _fields(body: object, what: str) -> dict[str, Any]:
 
 def _says(value: object) -> Says:
     return {"on": Says.ON, "true": Says.ON, "off": Says.OFF, "false": Says.OFF}.get(str(value).lower(), Says.UNKNOWN)
-
-
-def _number(value: object) -> float | None:
-    try:
-        return None if value is None else float(str(value))
-    except ValueError:
-        return None

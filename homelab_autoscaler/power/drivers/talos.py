@@ -158,7 +158,7 @@ def _mutual(name: str, tools: Tools) -> ssl.SSLContext:
     try:
         with _in_memory_file(f"{key}\n".encode()) as path:
             trust.load_cert_chain(certificate, path, password="")  # without one a locked key would ask the terminal
-    except ssl.SSLError as error:
+    except OSError as error:  # With a key from a pipe, ssl reports a failed seek instead of SSLError.
         raise SettingError(f'tls.crt and tls.key of Secret "{name}" are no pair in PEM form') from error
     return trust
 

@@ -44,3 +44,15 @@ def test_termination_message_is_cut_to_400_printable_characters_and_keeps_the_re
     tools = desk.tools({})
     tools.meter = Reading(60)
     assert run.last_words(Exit.DONE, "\a" + "x" * 500, tools) == "done:  " + "x" * 378 + " [meter 60.0 W]"
+
+
+@pytest.mark.parametrize("watts", ["nan", "-inf"])
+@pytest.mark.parametrize("kind", [FirstShelly, Shelly, Tasmota, HomeAssistant])
+def test_running_machine_keeps_its_power_when_the_meter_reports_no_finite_number(
+    desk, tmp_path, monkeypatch, kind, watts
+):
+    with kind(tmp_path) as plug:
+        plug.machine.on = True
+        monkeypatch.setattr(type(plug.machine), "watts", watts)
+        assert desk.switch(plug, Way.OFF, idleBelowWatts=8) is not Exit.DONE
+        assert plug.machine.on

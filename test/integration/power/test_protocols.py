@@ -318,6 +318,7 @@ def mqtt_broker(states, commands, *, rejects="", unasked=False):
     ("settings", "states", "methods", "expected"),
     [
         ({}, ['{"state": "OFF", "power": 3}', "{}", "text"], "read watts read", ["off", 3, "off"]),
+        ({}, ['{"state": "ON", "power": "nan"}'], "watts", [None]),
         ({}, ['{"power": 3}', '{"power": "n/a"}', '{"state": true}'], "read watts read", ["unknown", None, "on"]),
         ({"stateField": "a.b"}, ['{"a": 1}', '{"a": {"b": 0}}'], "read read", ["unknown", "off"]),
         ({"stateField": "", "onPayload": "Up", "offPayload": "Down"}, ["UP", "down"], "read read", ["on", "off"]),
@@ -428,6 +429,18 @@ def test_talos_host_that_refuses_connections_is_not_reported_as_off(desk, tmp_pa
     host = TalosMachine(tmp_path)
     assert desk.switch(host, Way.OFF, node="127.0.0.77", endpoints=endpoints) is Exit.CONNECTION
     assert message in desk.said[-1]
+
+
+def test_talos_key_of_another_certificate_is_reported_as_a_setting_error(desk, tmp_path):
+    host = TalosMachine(tmp_path)
+    assert desk.switch(host, Way.OFF, host.secrets | {"tls.key": host.wrong["tls.key"]}) is Exit.SETTING
+    assert 'tls.crt and tls.key of Secret "device"' in desk.said[-1]
+
+
+def test_unmounted_secret_is_not_read_from_the_working_directory(desk, tmp_path, monkeypatch):
+    (tmp_path / "password").write_text("not the Secret")
+    monkeypatch.chdir(tmp_path)
+    assert desk.tools({}).optional_secret("other", "password") is None
 
 
 @pytest.mark.parametrize(("command", "expected"), [(None, "systemctl poweroff"), ("halt -p", "halt -p")])
