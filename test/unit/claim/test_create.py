@@ -11,11 +11,17 @@ from homelab_autoscaler.runtime.errors import (
     ConflictError,
     ForbiddenError,
     InternalServerError,
+    ServerTimeoutError,
     TransportError,
     UnavailableError,
 )
 
 BY_HAND = Request(Call.MANUAL)
+LOST_REPLIES = [
+    TransportError("reset"),
+    InternalServerError("boom", status=500),
+    ServerTimeoutError("slow", status=504),
+]
 
 
 @pytest.fixture
@@ -202,7 +208,7 @@ def test_claims_of_other_slots_are_no_rivals(factory, clock, store, slot, slot_o
 
 
 @pytest.mark.requirement("CLAIM-38")
-@pytest.mark.parametrize("error", [TransportError("reset"), InternalServerError("boom", status=500)])
+@pytest.mark.parametrize("error", LOST_REPLIES)
 def test_a_create_whose_reply_is_lost_is_found_again_and_not_made_twice(factory, clock, store, slot, error):
     store.faults.append(Fault(error, verb="create", committed=True))
     claim = factory.create(slot, BY_HAND, read_at=clock.monotonic())
@@ -337,17 +343,19 @@ def test_a_claim_that_moves_while_it_is_withdrawn_is_read_again(factory, store, 
 
 @pytest.mark.parametrize("verb", ["patch", "delete"])
 @pytest.mark.parametrize("committed", [False, True])
-def test_a_lost_reply_while_withdrawing_is_read_back(factory, store, slot, claim_of, verb, committed):
+@pytest.mark.parametrize("error", LOST_REPLIES)
+def test_a_lost_reply_while_withdrawing_is_read_back(factory, store, slot, claim_of, verb, committed, error):
     claim = rival(store, claim_of, slot, phase="ready")
-    store.faults.append(Fault(TransportError("reset"), verb=verb, committed=committed))
+    store.faults.append(Fault(error, verb=verb, committed=committed))
     assert factory.withdraw(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
     assert marked.marked
 
 
-def test_only_pending_leaves_a_claim_alone_whose_boot_began_in_between(factory, store, slot, claim_of):
+@pytest.mark.parametrize("phase", ["pending", "booting"])
+def test_only_pending_leaves_a_claim_alone_whose_boot_began_in_between(factory, store, slot, claim_of, phase):
     claim = rival(store, claim_of, slot)
-    store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}})
+    store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": phase}})
     assert not factory.withdraw(claim, Reason.CANCELLED_BY_DECREASE, only_pending=True)
     assert len(live(store)) == 1
 
@@ -371,3 +379,31 @@ def test_a_claim_of_the_same_name_but_another_uid_is_not_withdrawn(factory, stor
 def test_the_slot_itself_is_never_written(factory, clock, store, slot):
     factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert store.get(Node, "w1", "pool").metadata.resource_version == slot.metadata.resource_version
+
+
+def test_claim_that_is_already_deleted_counts_as_released(factory, store, slot, claim_of):
+    claim = rival(store, claim_of, slot)
+    store.erase(claim)
+    assert factory.withdraw(claim, Reason.NODE_DELETED)
+
+
+def test_release_succeeds_when_only_the_reply_to_the_third_delete_is_lost(factory, store, slot, claim_of):
+    lost = TransportError("reset")
+    store.faults += [Fault(lost, verb="delete", times=2), Fault(lost, verb="delete", committed=True)]
+    assert factory.withdraw(rival(store, claim_of, slot), Reason.NODE_DELETED)
+    assert not store.all(NodeClaim)
+
+
+def test_failed_release_is_reported_after_the_other_claims_are_released(factory, store, slot, claim_of):
+    claims = [rival(store, claim_of, slot, name=name) for name in "ab"]
+    store.faults.append(Fault(ForbiddenError("denied", status=403), verb="delete"))
+    with pytest.raises(ForbiddenError):
+        factory.withdraw_all(claims, Reason.NODE_DELETED)
+    assert [claim.name for claim in live(store)] == ["a"]
+
+
+def test_claim_is_kept_when_a_newer_claim_disappears_before_its_deletion(factory, clock, store, slot, claim_of):
+    other = rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1))
+    store.faults.append(Fault(verb="delete", meanwhile=lambda: store.erase(other)))
+    ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+    assert live(store) == [ours]

@@ -64,3 +64,13 @@ def test_a_placeholder_is_read_back_as_it_was_made(claim_of, slot_of):
     text = names.placeholder_id(claim)
     assert text == "homelab://pool/w1/u-1"
     assert names.read_placeholder(text) == names.Placeholder("pool", "w1", "u-1")
+
+
+def test_job_name_is_shortened_only_above_63_characters():
+    assert names.job_name("x" * 55, "startup", UID) == "x" * 55 + "-startup"
+    assert names.job_name("x" * 56, "startup", UID) == "x" * 46 + "-3f0c9a52-startup"
+
+
+def test_slot_labels_fit_in_63_characters_and_omit_a_missing_pool(slot_of):
+    assert list(names.slot_labels(slot_of("x" * 64, uid=UID)).values()) == ["lab", "x" * 54 + "-3f0c9a52"]
+    assert list(names.slot_labels(slot_of("w1", group=None)).values()) == ["w1"]

@@ -70,3 +70,31 @@ def test_a_broken_lock_can_be_computed_with(make, key, text):
     lock = read_lock(make.slot(metadata={"annotations": marks}))
     assert make.at(300) <= lock.until(make.at(0), 300, 86400) <= make.at(86400)
     assert lock.generation == ("x", -1)
+
+
+@pytest.mark.parametrize(
+    ("read", "accepted", "rejected"),
+    [
+        (annotated.instant, "1970-01-01T00:00:00Z", "1969-12-31T23:59:59Z"),
+        (annotated.instant, "2970-01-01T00:00:00Z", "2970-01-01T00:00:01Z"),
+        (annotated.seconds, "0", "-0.5"),
+        (annotated.seconds, "2592000", "2592001"),
+        (annotated.duration, "720h", "720h1s"),
+        (annotated.count, "999999999", "1000000000"),
+        (annotated.count, 999_999_999, 1_000_000_000),
+    ],
+)
+def test_value_at_the_limit_is_accepted_and_the_next_is_rejected(read, accepted, rejected):
+    assert read(accepted) is not None
+    assert read(rejected) is None
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [("[" * 8 + "]" * 8, "more than 8 levels"), ('"' + "x" * 65534 + '"', "more than 65536 characters")],
+    ids=["depth", "length"],
+)
+def test_json_at_the_limit_is_accepted_and_larger_json_is_rejected(text, error):
+    assert annotated.parse_json(text)
+    with pytest.raises(ValueError, match=error):
+        annotated.parse_json(f"[{text}]")

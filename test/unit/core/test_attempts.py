@@ -1,7 +1,7 @@
 import pytest
 
 from homelab_api.v2alpha1 import STREAK_REASONS, Call, LastClaim, Reason
-from homelab_autoscaler.claim.attempts import digest, exhausted, seed_attempt
+from homelab_autoscaler.claim.attempts import digest, exhausted, exhausted_until, seed_attempt, undigested
 from homelab_autoscaler.settings import Settings
 
 SETTINGS = Settings()
@@ -114,3 +114,25 @@ def test_a_streak_that_ended_ahead_of_now_is_over(make):
     assert not exhausted(spent, make.now, SETTINGS)
     assert seed_attempt(spent, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
     assert exhausted(spent, make.now, SETTINGS.model_copy(update={"exhausted_after": 0.0})), "only a hand ends this"
+
+
+def test_slot_beyond_the_attempt_limit_is_exhausted_for_30_minutes(make):
+    assert exhausted(last(make, 4, 0), make.now, SETTINGS)
+    assert seed_attempt(last(make, 4, 0), Call.MANUAL, make.now, SETTINGS) == 1
+    assert exhausted_until(last(make, 4, 0), SETTINGS) == make.at(1800)
+    assert exhausted_until(last(make, 4, 0), Settings(exhausted_after=0)) is None
+    assert exhausted_until(last(make, 4), SETTINGS) is exhausted_until(None, SETTINGS) is None
+
+
+@pytest.mark.parametrize(("job", "attempt"), [("", 2), ("never-released", 0)])
+def test_missed_deadline_without_a_power_request_counts_only_for_an_adopted_machine(make, job, attempt):
+    claim = make.claim(phase="failed", reason="DeadlineExceeded", attempt=2, startedAt=make.now, jobName=job)
+    assert digest(claim, None).attempt == attempt
+
+
+def test_claim_needs_a_summary_only_if_it_ended_after_the_last_summarized_claim(make):
+    ended = make.claim(phase="failed", finishedAt=make.now)
+    assert [undigested(ended, last(make, 1, finished_at=make.at(at))) for at in (-1, 0, 1)] == [True, False, False]
+    assert undigested(ended, None)
+    assert not undigested(ended, LastClaim(name=ended.name, uid=ended.uid, phase="failed"))
+    assert not undigested(make.claim(phase="ready"), None)

@@ -7,10 +7,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.v2alpha1 import Group, Node, SlotStatus
-from homelab_api.v2alpha1.energy import Draw, Tariff
+from homelab_api.v2alpha1.energy import Absence, Draw, OpenStretch, Tally, Tariff
 from homelab_autoscaler.facts.energy import Figures, Period, of_slot, together
 from homelab_autoscaler.phase import record_energy
 from homelab_autoscaler.phase.booking import Sight
+from homelab_autoscaler.phase.stretch import Stretch, declared, metered, used_by
 from homelab_autoscaler.zones import zone
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
@@ -26,7 +27,9 @@ def pool(**tariff):
 
 
 def turned(slot, state, at, place="UTC", **seen):
-    sight = Sight(at, state, Tariff(), zone(place), NOON, **{"running": state is Draw.ON, **seen})
+    sight = Sight(
+        at, state, zone=zone(place), **{"tariff": Tariff(), "led_since": NOON, "running": state is Draw.ON, **seen}
+    )
     fields = record_energy(slot, sight)
     return slot.model_copy(update={"status": SlotStatus.model_validate(fields)}) if fields else slot
 
@@ -136,3 +139,127 @@ def test_a_machine_that_may_be_on_saves_nothing(doubt):
     body["status"]["conditions"] = [said]
     used = of_slot(Node.from_json(body), None, NOON + 4 * HOUR)
     assert (used.periods[Period.TODAY].saved_kwh, used.watts_now) == (1, None)
+
+
+def at(seconds):
+    return NOON + timedelta(seconds=seconds)
+
+
+@pytest.mark.parametrize(
+    ("watts", "on", "off"),
+    [
+        ({"idle": 100, "standby": 5}, (100, None), (5, 95)),
+        ({"idle": 5, "standby": 9}, (5, None), (9, 0)),
+        ({"idle": 100}, (100, None), (0, 100)),
+        ({"standby": 5}, (None, None), (5, None)),
+        ({}, (None, None), (None, None)),
+    ],
+)
+def test_declared_watts_give_the_consumption_and_the_saving_of_each_state(watts, on, off):
+    assert [declared(new(**watts), state) for state in (Draw.ON, Draw.OFF, Draw.UNKNOWN)] == [on, off, (None, None)]
+
+
+@pytest.mark.parametrize(
+    ("stretch", "expected"),
+    [
+        (Stretch(100, 200, Draw.ON, 10), Tally(80, 800)),
+        (Stretch(100, 200, Draw.ON), Tally(80, unrated_seconds=80)),
+        (Stretch(100, 200, Draw.OFF, 2, 8), Tally(joules=160, saved_joules=640)),
+        (Stretch(100, 200, Draw.OFF), Tally()),
+        (Stretch(100, 200, Draw.UNKNOWN), Tally(unknown_seconds=80)),
+        (Stretch(100, 200, Draw.ON, 10, blind=((0, 50), (110, 140), (130, 150))), Tally(50, 500, unknown_seconds=30)),
+        (Stretch(100, 200, Draw.ON, 10, measured=300, blind=((190, 250),)), Tally(70, 240, 240, unknown_seconds=10)),
+        (Stretch(100, 110, Draw.ON, 10), Tally()),
+        (Stretch(120, 120, Draw.ON, measured=300), Tally()),
+    ],
+)
+def test_tally_counts_only_the_time_inside_the_requested_interval(stretch, expected):
+    assert stretch.tally(120, 300) == expected
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "seconds", "joules"),
+    [
+        (1000, 1000, 60, 0),
+        (1000, 900, 60, None),
+        (1000, 899, 60, 899),
+        (None, 1000, 60, None),
+        (1000, None, 60, None),
+        (0, 90_000_000, 60, 90_000_000),
+        (0, 90_000_001, 60, None),
+        (0, 180_000_000, 7200, 180_000_000),
+        (0, 180_000_001, 7200, None),
+    ],
+)
+def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, last, seconds, joules):
+    opened = OpenStretch(start=NOON, state=Draw.ON, meter_joules=first)
+    assert metered(opened, last, int(at(seconds).timestamp())) == joules
+
+
+@pytest.mark.parametrize(
+    ("watts", "status", "meter", "expected"),
+    [
+        ({"idle": 10}, {"startedAt": at(20)}, None, (80, 800, "declared")),
+        ({"idle": 10}, {"startedAt": at(20)}, 500, (80, 400, "measured")),
+        ({"idle": 10}, {"startedAt": at(20), "jobName": "j", "powerRequestedAt": at(40)}, None, (60, 600, "declared")),
+        ({"idle": 10}, {"startedAt": at(20), "jobName": "j"}, None, None),
+        ({"idle": 10}, {"startedAt": at(100)}, None, (0, None, None)),
+        ({}, {"startedAt": at(20)}, None, (80, None, None)),
+        ({"idle": 10}, {}, None, None),
+    ],
+)
+def test_energy_of_a_claim_is_the_same_before_and_after_power_off(make, watts, status, meter, expected):
+    claim, on = make.claim(phase="ready", **status), turned(new(**watts), Draw.ON, NOON, first_joules=0)
+    off = turned(on, Draw.OFF, at(100), last_joules=meter)
+    for used in (used_by(claim, on, [], at(100), meter), used_by(claim, off, [], at(150))):
+        assert (used and (used.on_seconds, used.joules, used.source)) == expected
+    assert used_by(claim, new(**watts), [], at(100)) is None
+
+
+def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
+    def counters(slot):
+        found = slot.status.energy.head().counters
+        return found.on_seconds, found.measured_joules, found.declared_joules, found.saved_joules, found.cost_micros
+
+    cheap, dear = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
+    slot = turned(new(idle=100, standby=10), Draw.OFF, NOON, tariff=cheap)
+    slot = turned(slot, Draw.ON, at(100), tariff=dear, first_joules=0)
+    assert counters(slot) == (0, 0, 1000, 9000, 100)
+    slot = turned(slot, Draw.OFF, at(200), last_joules=30_000)
+    assert counters(slot) == (100, 30_000, 1000, 9000, 30_100)
+    assert counters(turned(slot, Draw.ON, at(300))) == (100, 30_000, 2000, 18_000, 30_100)
+    assert counters(turned(slot, Draw.ON, at(300), tariff=cheap, led_since=at(250))) == (0, 0, 500, 4500, 50)
+
+
+@pytest.mark.parametrize(
+    ("released", "start"), [(None, 300), (at(50), 300), (at(100), 100), (at(250), 250), (at(400), 300)]
+)
+def test_session_starts_at_the_job_release_unless_the_job_belongs_to_an_earlier_boot(released, start):
+    off = turned(turned(new(idle=10), Draw.ON, NOON), Draw.OFF, at(100))
+    assert turned(off, Draw.ON, at(300), released=released).status.energy.head().open.start == at(start)
+
+
+@pytest.mark.parametrize(
+    ("seen", "source"),
+    [
+        ({"running": False}, None),
+        ({"running": False, "released": NOON}, "declared"),
+        ({"reading_due": True}, None),
+        ({"first_joules": 0}, "measured"),
+    ],
+)
+def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(seen, source):
+    assert turned(new(idle=10), Draw.ON, NOON, **seen).status.energy.head().open.source == source
+
+
+def test_time_without_a_leader_is_recorded_as_unknown():
+    off = turned(turned(new(idle=10), Draw.ON, NOON), Draw.OFF, at(100), away=[Absence(start=at(10), until=at(40))])
+    assert days(off) == [
+        {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}
+    ]
+
+
+def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
+    off = turned(turned(new(idle=10), Draw.ON, NOON - HOUR), Draw.OFF, NOON, "Pacific/Kiritimati")
+    assert [day["date"] for day in days(off)] == ["2026-03-05"]
+    assert [(day["date"], day["joules"]) for day in days(turned(off, Draw.ON, at(60)))] == [("2026-03-04", 36_000)]

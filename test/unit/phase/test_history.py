@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from homelab_api.v2alpha1 import ClaimPhase, SlotPhase, SlotStatus
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase, SlotStatus
 from homelab_autoscaler.phase import ClaimFact, expire, next_expiry, record
 from homelab_autoscaler.settings import Settings
 
@@ -180,3 +180,21 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
         assert status.activations_total == boots
         assert status.phase is phase
         assert all(entry.from_phase is not entry.to for entry in status.recent_transitions)
+
+
+@pytest.mark.parametrize(("age", "kept"), [(86399, 1), (86400, 0), (86401, 0)])
+def test_entries_are_dropped_at_24_hours_by_expiry_and_by_the_next_phase_change(age, kept):
+    status, now = after(SlotStatus(phase=P.OFF), P.BOOTING), NOON + timedelta(seconds=age)
+    expired, changed = patched(status, expire(status, now, LIMITS)), after(status, P.READY, at=now)
+    assert [entry.to for entry in expired.recent_transitions] == [P.BOOTING] * kept
+    assert [entry.to for entry in changed.recent_transitions] == [P.BOOTING] * kept + [P.READY]
+    for found in (expired, changed):
+        assert (found.recent_activations, found.activations_last24_h) == ([NOON] * kept, kept)
+
+
+@pytest.mark.parametrize(
+    ("before", "power", "boots"),
+    [(P.RECLAIMED, PowerState.OFF, 1), (P.RECLAIMED, PowerState.ON, 0), (P.DRAINING, PowerState.OFF, 0)],
+)
+def test_reclaimed_machine_counts_a_boot_only_if_it_was_returned_powered_off(before, power, boots):
+    assert after(SlotStatus(phase=before, power_state=power), P.BOOTING).activations_total == boots

@@ -63,6 +63,7 @@ def test_a_ready_node_without_marks_is_usable():
         (node(taints=[CILIUM.to_json() | {"value": "true"}]), "node.cilium.io/agent-not-ready:NoExecute"),
         (node(going=["rook.io/disk", "a/b"]), "is being deleted: it waits for finalizers rook.io/disk, a/b"),
         (node("False", going=["a/b"]), "is being deleted"),
+        (node(cordoned=True, taints=[{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]), "autoscaler"),
         (node(taints=[OWN]), "Kubernetes' own taint node.kubernetes.io/network-unavailable:NoSchedule"),
         (node(cordoned=True), "cordoned by someone else"),
         (node(cordoned=True, ours=True), "cordoned by this operator"),
@@ -120,3 +121,8 @@ def test_a_cordon_is_ours_only_while_it_is_a_cordon_and_carries_our_mark():
     assert cordon_is_ours(node(cordoned=True, ours=True))
     assert not cordon_is_ours(node(cordoned=True))
     assert not cordon_is_ours(node(ours=True))
+
+
+@pytest.mark.parametrize(("finalizers", "listed"), [("ab", "a, b"), ("abc", "a, b, c"), ("abcd", "a, b, c and 1 more")])
+def test_message_for_a_terminating_node_lists_at_most_three_finalizers(finalizers, listed):
+    assert unusable(node(going=finalizers), []) == f"node n1 is being deleted: it waits for finalizers {listed}"

@@ -1,0 +1,50 @@
+"""Events that report the phase changes and conditions of a claim."""
+
+import pytest
+from virtual.operator import Recorder
+
+from homelab_api.conditions import condition
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.alarms import raise_alarms
+from homelab_autoscaler.claim.events import publish_move
+
+
+@pytest.mark.parametrize(
+    ("phase", "reason", "event", "details"),
+    [
+        ("booting", "StartupJobCreated", "Normal ClaimBooting", ", Job j, deadline 2026-03-04T09:38:15Z"),
+        ("ready", "MachineReady", "Normal ClaimReady", ", Job j, after 10.3s"),
+        ("failed", "MachineGone", "Warning ClaimFailed", ", after 1m30s: why"),
+        ("failed", "Superseded", "Warning ClaimSuperseded", ", after 1m30s: why"),
+        ("completed", "NodeDeleted", "Normal ClaimCompleted", ", after 1m30s: why"),
+        ("completed", "CancelledByDecreaseTargetSize", "Normal ClaimCancelled", ", after 1m30s: why"),
+    ],
+)
+def test_phase_change_event_reports_reason_attempt_and_duration(make, clock, phase, reason, event, details):
+    status = {"booting": {"jobName": "j"}, "ready": {"jobName": "j", "readyAt": make.at(10.26)}}.get(
+        phase, {"readyAt": make.at(10), "finishedAt": make.at(90), "message": "why"}
+    )
+    spec, events = {"requestedAt": make.now, "deadlineAt": make.now}, []
+    publish_move(Recorder(clock, events), make.claim(phase=phase, reason=reason, attempt=2, spec=spec, **status))
+    assert [(f"{found.type} {found.reason}", found.message) for found in events] == [
+        (event, f"{phase} ({reason}), attempt 2{details}")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("kind", "before", "after", "warnings"),
+    [
+        (SlotCondition.NEEDS_HUMAN, False, True, ["NeedsHuman"]),
+        (SlotCondition.POWER_UNKNOWN, False, True, ["PowerUnknown"]),
+        (SlotCondition.EXHAUSTED, False, True, ["Exhausted"]),
+        (SlotCondition.EXHAUSTED, True, True, []),
+        (SlotCondition.EXHAUSTED, False, False, []),
+        (SlotCondition.POWER_MISMATCH, False, True, []),
+    ],
+)
+def test_warning_is_published_when_a_condition_that_needs_attention_becomes_true(
+    make, clock, kind, before, after, warnings
+):
+    slot, events = make.slot(status={"conditions": [condition(kind, before, "Reason").to_json()]}), []
+    raise_alarms(Recorder(clock, events), slot, [condition(kind, after, "Reason")])
+    assert [found.reason for found in events if found.type == "Warning"] == warnings
