@@ -5,7 +5,7 @@ is ready; how many there were at once is read from the machines' own ledger and 
 """
 
 import json
-from datetime import datetime
+from datetime import datetime, timedelta
 from itertools import pairwise
 
 import pytest
@@ -107,6 +107,20 @@ def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_
     serve(cluster, claims, 1)
     assert cluster.seconds > cluster.settings.boot_budget + 280
     assert not cluster.reasons("ClaimFailed")
+
+
+@pytest.mark.parametrize(("left", "extended"), [(669, 1030), (670, 670), (700, 700)])
+def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(cluster, left, extended):
+    machines(cluster, names=("a", "b"), boot_seconds=10.0)
+    claim_each(cluster, ("a",))
+    now = cluster.clock.now()
+    claim = cluster.claim_by_hand("queued", "b", deadlineAt=(now + timedelta(seconds=left)).isoformat())
+    cluster.run(0.5)
+    assert cluster.fresh(claim).spec.deadline_at == now + timedelta(seconds=extended)
+    assert cluster.condition(cluster.fresh(claim), "Waiting")
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    waiting = cluster.fresh(claim).condition("Waiting")
+    assert (waiting.status, waiting.reason) == ("False", "WaitOver")
 
 
 @pytest.mark.requirement("CLAIM-176")

@@ -81,7 +81,6 @@ def test_what_is_said_of_a_missing_deadline_is_taken_back_when_there_is_one_or_n
     assert cluster.fresh(ready).condition("NoDeadline").reason == "BootOver"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-108")
 def test_a_change_of_what_may_change_in_a_claim_is_seen_and_the_status_says_so(cluster):
     cluster.machine(boot_seconds=10)

@@ -173,7 +173,6 @@ def test_a_claim_that_ends_with_its_machine_off_says_who_withdrew_it(cluster, sa
     assert commands_of_jobs(cluster) == ["on", "off"], "a boot is reversed, not interrupted"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
 def test_a_boot_is_locked_committed_and_recorded_before_its_power_command_leaves(cluster):
     """The order of the writes: what a death after any of them leaves is either nothing, or known to be a boot."""
@@ -201,6 +200,17 @@ def test_a_boot_is_locked_committed_and_recorded_before_its_power_command_leaves
             steps.append("no deadline")
     assert steps == ["locked", "finalizer", "Job", "booting", "released", "ready", "no deadline", "unlocked"]
     assert cluster.fresh(claim).status.job_name == f"{claim.name}-startup"
+    assert values(cluster, NodeClaim, claim.name, "status.observedGeneration") == [1, 2]
+    assert cluster.condition(cluster.fresh(claim), "MachineCommitted").reason == "PowerRequested"
+
+
+def test_claim_for_a_running_machine_starts_after_five_minutes_without_a_power_request(cluster):
+    cluster.machine(on=True, boot_seconds=10.0)
+    cluster.until("the node is Ready", lambda: cluster.node() and cluster.condition(cluster.node(), "Ready"))
+    claim = cluster.ready()
+    status = cluster.fresh(claim).status
+    assert (status.started_at, status.power_requested_at) == (claim.spec.requested_at + timedelta(minutes=5), None)
+    assert cluster.commands() == []
 
 
 def locked(body):

@@ -97,6 +97,10 @@ def test_a_claim_withdrawn_while_its_pods_are_refused_ends_without_any_command(c
     refuse_pods(cluster, words)
     claim = cluster.claim()
     cluster.run(after)
+    committed = cluster.fresh(claim).condition("MachineCommitted")
+    assert (committed.status, committed.reason) == (
+        ("True", "PowerRequested") if after == 10 else ("False", "PowerNotRequested")
+    )
     cluster.unclaim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
     accept_pods(cluster)

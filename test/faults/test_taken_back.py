@@ -70,6 +70,7 @@ def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_res
     assert cluster.node().spec.unschedulable is not True, "it goes on as before"
     assert not cluster.node().spec.taints
     assert cluster.fresh(claim).status.shutdown_attempts == 0
+    assert cluster.fresh(claim).status.last_shutdown_attempt_at is None
     for _ in range(10):
         cluster.run(cluster.settings.idle_resync / 10)
         cluster.operator.resync()

@@ -365,3 +365,14 @@ class TestAnUnlock:
         slots.patch(Node, "m", "lab", type("Patch", (), {"body": []})())
         assert locks.clear_stale(seen)
         assert slots.marks == marks(make)
+
+
+@pytest.mark.parametrize(("ahead", "unclear"), [(-10, False), (2, False), (3, True)])
+def test_lock_timestamp_is_trusted_up_to_two_seconds_in_the_future(make, ahead, unclear):
+    assert read_lock(make.slot(metadata={"annotations": marks(make, ahead)})).unclear(make.now) is unclear
+
+
+def test_lock_description_truncates_a_long_owner(make):
+    lock = read_lock(make.slot(metadata={"annotations": marks(make, owner="x" * 80)}))
+    assert lock.described() == "scale-down by " + "x" * 80
+    assert "x" * 81 not in read_lock(make.slot(metadata={"annotations": marks(make, owner="x" * 81)})).described()

@@ -45,6 +45,7 @@ def test_a_freeze_ends_at_its_instant_and_not_before(make, frozen):
     group = frozen(0, 60)
     assert standstill(group, make.at(59.9)).text == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
     assert standstill(group, make.at(60)) is None
+    assert standstill(group, make.at(61)) is None
     assert standstill(None, make.at(0)) is None
 
 
@@ -125,6 +126,7 @@ def test_between_two_freezes_time_runs(make, frozen):
 def test_a_freeze_that_nobody_saw_is_made_good(make, frozen):
     assert kept(pending(make, 600), frozen(100, 1000), make.at(1200)).deadline == make.at(1500)
     assert kept(pending(make, 1600, created=1000), frozen(100, 1000), make.at(1200)) is None, "it came after it"
+    assert kept(pending(make, 1700, created=1100), frozen(100, 1000), make.at(1200)) is None
 
 
 def test_a_deadline_that_was_over_before_stays_over(make, frozen):
@@ -157,3 +159,8 @@ def test_a_wait_counts_from_the_end_of_the_latest_standstill(make, pool, frozen)
     assert runs_from(make.at(0), claim, frozen(0, 350), make.at(400)) == make.at(350)
     assert runs_from(make.at(390), claim, frozen(0, 350), make.at(400)) == make.at(390)
     assert runs_from(make.at(0), None, None, make.at(400)) == make.at(0)
+
+
+def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_for_seven_days(make, pool):
+    claim = pending(make, 1500, StoodStill(make.at(1000), timedelta(seconds=500)))
+    assert kept(claim, pool("?"), make.at(1200)) == StoodStill(make.at(1200 + 604_800), timedelta(seconds=300))

@@ -169,6 +169,7 @@ def test_declared_watts_give_the_consumption_and_the_saving_of_each_state(watts,
         (Stretch(100, 200, Draw.UNKNOWN), Tally(unknown_seconds=80)),
         (Stretch(100, 200, Draw.ON, 10, blind=((0, 50), (110, 140), (130, 150))), Tally(50, 500, unknown_seconds=30)),
         (Stretch(100, 200, Draw.ON, 10, measured=300, blind=((190, 250),)), Tally(70, 240, 240, unknown_seconds=10)),
+        (Stretch(101, 200, Draw.ON, measured=10), Tally(80, 9, 9)),
         (Stretch(100, 110, Draw.ON, 10), Tally()),
         (Stretch(120, 120, Draw.ON, measured=300), Tally()),
     ],
@@ -263,3 +264,15 @@ def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
     off = turned(turned(new(idle=10), Draw.ON, NOON - HOUR), Draw.OFF, NOON, "Pacific/Kiritimati")
     assert [day["date"] for day in days(off)] == ["2026-03-05"]
     assert [(day["date"], day["joules"]) for day in days(turned(off, Draw.ON, at(60)))] == [("2026-03-04", 36_000)]
+
+
+@pytest.mark.parametrize(("first_joules", "total"), [(None, 1), (0, 0)])
+def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(first_joules, total):
+    on = turned(new(idle=1000), Draw.ON, NOON, first_joules=first_joules)
+    assert of_slot(on, None, NOON + HOUR).kwh_total == total
+
+
+def test_earlier_days_are_unchanged_when_a_later_day_is_recorded():
+    off = turned(turned(new(idle=1), Draw.ON, NOON), Draw.OFF, NOON + DAY)
+    written = days(turned(off, Draw.ON, NOON + DAY + HOUR))
+    assert [(day["date"], day["joules"]) for day in written] == [("2026-03-04", 43_200), ("2026-03-05", 43_200)]

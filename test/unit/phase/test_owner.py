@@ -43,6 +43,7 @@ def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
         ([claim("a", "ready", age=60), claim("b", marked=True)], "a"),
         ([claim("a", marked=True, age=60), claim("b", marked=True)], "b"),
         ([claim("a", "booting", marked=True, age=60), claim("b", "failed")], "a"),
+        ([claim("a", "booting", marked=True, age=60), claim("b", "failed", marked=True)], "a"),
         ([claim("a", "failed", age=60), claim("b", "completed", age=10)], "b"),
         ([claim("a", "failed", age=60, committed=True), claim("b", "completed", age=10)], "a"),
     ],
