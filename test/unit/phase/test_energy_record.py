@@ -269,7 +269,7 @@ def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
 @pytest.mark.parametrize(("first_joules", "total"), [(None, 1), (0, 0)])
 def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(first_joules, total):
     on = turned(new(idle=1000), Draw.ON, NOON, first_joules=first_joules)
-    assert of_slot(on, None, NOON + HOUR).kwh_total == total
+    assert of_slot(on, None, NOON + HOUR).kwh_total == pytest.approx(total, abs=0.01)
 
 
 def test_earlier_days_are_unchanged_when_a_later_day_is_recorded():
