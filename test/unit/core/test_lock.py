@@ -365,3 +365,37 @@ class TestAnUnlock:
         slots.patch(Node, "m", "lab", type("Patch", (), {"body": []})())
         assert locks.clear_stale(seen)
         assert slots.marks == marks(make)
+
+
+@pytest.mark.parametrize("extend", ["renew", "acquire"])
+@pytest.mark.parametrize(
+    ("taken", "timeout", "renewed"),
+    [
+        (-149, "300", False),
+        (-150, "300", True),
+        (-151, "3600", True),
+        (-50, "100", True),
+        (-1, None, True),
+        (None, "300", True),
+    ],
+)
+def test_own_lock_is_renewed_after_half_of_its_timeout(make, extend, taken, timeout, renewed):
+    before = marks(make, taken, owner="me/5", timeout=timeout)
+    slots, locks, _ = world(make, before)
+    getattr(locks, extend)(slots.slot(), LockKind.SCALE_DOWN)
+    assert slots.marks == (marks(make, owner="me/5", lease=f"{OURS}/me/5") if renewed else before)
+
+
+@pytest.mark.parametrize("lock", [{"owner": "me/5", "kind": "scale-up"}, {"owner": "other/0"}])
+def test_lock_of_another_operation_or_owner_is_not_held_or_renewed(make, lock):
+    slots, locks, _ = world(make, marks(make, -200, **lock))
+    assert not locks.holds(slots.slot(), LockKind.SCALE_DOWN)
+    locks.renew(slots.slot(), LockKind.SCALE_DOWN)
+    assert slots.marks == marks(make, -200, **lock)
+
+
+@pytest.mark.parametrize(("owner", "unlocked"), [("me/5", True), ("other/0", False)])
+def test_result_of_an_operation_is_recorded_regardless_of_the_lock_owner(make, owner, unlocked):
+    slots, locks, _ = world(make, marks(make, owner=owner))
+    locks.finish(slots.slot(), {"result": "done"})
+    assert slots.marks == {**({} if unlocked else marks(make, owner=owner)), "result": "done"}

@@ -3,9 +3,16 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.claim.names import placeholder_id
 from homelab_autoscaler.lifecycle.node_marks import (
+    closed,
     drain_patch,
+    drain_patches,
+    freed_patch,
     identity_patch,
+    marked_by_drain,
     ready_patch,
+    reclaim_patch,
+    reopened,
+    returning_patch,
     scale_down_patch,
     undrain_patch,
 )
@@ -148,3 +155,71 @@ def test_a_draining_taint_with_a_time_ahead_of_now_is_written_anew(make):
     )
     (taint,) = drain_patch(node, now)["spec"]["taints"]
     assert taint["timeAdded"] == "2026-03-04T09:38:15Z"
+
+
+CORDONED_BY = names.ANNOTATION_CORDONED_BY
+FOREIGN = {"key": "example.com/maintenance", "effect": "NoSchedule"}
+DRAINING = {"key": names.TAINT_DRAINING, "effect": "NoSchedule", "timeAdded": "2026-03-04T09:38:15Z"}
+RETURNING = {"key": names.TAINT_RETURNING, "effect": "NoSchedule"}
+RECLAIMED = {"key": names.TAINT_RECLAIMED, "effect": "NoSchedule"}
+EVICTING = {"key": names.TAINT_RECLAIMED, "effect": "NoExecute"}
+
+
+@pytest.mark.parametrize(
+    ("cordoned", "by", "taints", "expected"),
+    [
+        (False, None, [FOREIGN], (False, False, False)),
+        (True, None, [], (True, False, False)),
+        (True, "drain", [DRAINING], (True, False, True)),
+        (False, "drain", [], (False, True, True)),
+        (False, None, [DRAINING], (True, True, True)),
+    ],
+)
+def test_drain_state_is_read_from_cordon_annotation_and_taint(make, cordoned, by, taints, expected):
+    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: by} if by else {})
+    assert (closed(node), reopened(node), marked_by_drain(node)) == expected
+
+
+def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
+    cordon = {"metadata": {"annotations": {CORDONED_BY: "drain"}}, "spec": {"unschedulable": True}}
+    taint = {"spec": {"taints": [DRAINING]}}
+    both = {**cordon, "spec": {"unschedulable": True, "taints": [DRAINING]}}
+    assert drain_patches(make.node(), make.at(0.5)) == [both, cordon, taint]
+    assert drain_patches(make.node(cordoned=True), make.now) == [taint]
+    assert drain_patches(make.node(taints=[DRAINING]), make.now) == [cordon]
+
+
+@pytest.mark.parametrize(
+    ("cordoned", "by", "taints", "annotated", "spec"),
+    [
+        (False, None, [FOREIGN], True, {"unschedulable": True, "taints": [FOREIGN, RECLAIMED]}),
+        (True, "drain", [DRAINING, RETURNING], True, {"taints": [RECLAIMED]}),
+        (True, None, [], False, {"taints": [RECLAIMED]}),
+        (True, "reclaim", [RECLAIMED], False, None),
+        (True, "reclaim", [EVICTING], False, None),
+    ],
+)
+def test_reclaim_cordons_and_taints_without_taking_over_a_foreign_cordon(make, cordoned, by, taints, annotated, spec):
+    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: by} if by else {})
+    metadata = {"metadata": {"annotations": {CORDONED_BY: "reclaim"}}} if annotated else {}
+    assert reclaim_patch(node, "NoSchedule") == {**metadata, **({"spec": spec} if spec else {})}
+
+
+def test_returned_node_first_stops_evicting_and_is_then_uncordoned(make):
+    node = make.node(cordoned=True, taints=[FOREIGN, EVICTING], annotations={CORDONED_BY: "reclaim"})
+    returning = {"spec": {"taints": [FOREIGN, RETURNING]}}
+    assert returning_patch(node) == returning
+    assert returning_patch(make.node(taints=[FOREIGN, EVICTING, RETURNING])) == returning
+    assert returning_patch(make.node(taints=[FOREIGN, RETURNING])) == {}
+    assert freed_patch(node) == {
+        "metadata": {"annotations": {CORDONED_BY: None}},
+        "spec": {"unschedulable": None, "taints": [FOREIGN]},
+    }
+    assert freed_patch(make.node(taints=[FOREIGN])) == {}
+
+
+def test_configured_taint_replaces_one_with_another_value(make):
+    old, new = {**FOREIGN, "value": "old"}, {**FOREIGN, "value": "new"}
+    slot, group, claim = make.slot(), make.group(nodeTaints=[new]), make.claim()
+    assert ready_patch(make.node(labels=READY_LABELS, taints=[old]), slot, group, claim) == {"spec": {"taints": [new]}}
+    assert ready_patch(make.node(labels=READY_LABELS, taints=[new]), slot, group, claim) == {}

@@ -6,8 +6,9 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
+from homelab_autoscaler.lifecycle.driver_end import DriverEnd, driver_end
 from homelab_autoscaler.lifecycle.job_pods import JobPods, Ran
-from homelab_autoscaler.lifecycle.pod_trouble import of_events
+from homelab_autoscaler.lifecycle.pod_trouble import of_events, of_status
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.settings import Settings
 
@@ -83,3 +84,55 @@ def test_arguments_that_a_runtime_quotes_are_not_passed_on(message, kept):
 def test_a_warning_that_is_harmless_or_over_is_no_cause(events, cause):
     said = [{"metadata": {"name": "e"}, "reason": reason, "type": kind} for reason, kind in events.items()]
     assert of_events([CoreEvent.from_json(body) for body in said]) == cause
+
+
+UNSCHEDULABLE = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/3 nodes"}
+
+
+def waiting(reason, message=None):
+    return {"name": "power", "state": {"waiting": {"reason": reason, "message": message}}}
+
+
+@pytest.mark.parametrize(
+    ("status", "cause"),
+    [
+        ({"reason": "Evicted", "message": "low\non \x1bmemory"}, "Evicted: low on memory"),
+        ({"reason": "Evicted", "message": "x" * 700}, "Evicted: " + "x" * 591),
+        ({"containerStatuses": [ended("power", 137, reason="OOMKilled")]}, "OOMKilled (exit code 137)"),
+        ({"containerStatuses": [ended("power", 1, reason="")]}, "Error (exit code 1)"),
+        ({"containerStatuses": [ended("power", 0)]}, ""),
+        ({"containerStatuses": [waiting("ErrImagePull", "not found")]}, "ErrImagePull: not found"),
+        ({"containerStatuses": [waiting("ContainerCreating")]}, ""),
+        ({"conditions": [UNSCHEDULABLE]}, "Unschedulable: 0/3 nodes"),
+        ({"conditions": [{**UNSCHEDULABLE, "status": "True"}]}, ""),
+    ],
+    ids=range(9),
+)
+def test_pod_status_is_summarized_in_one_short_line(status, cause):
+    assert of_status(Pod.from_json({"metadata": {"name": "p"}, "status": status})) == cause
+
+
+@pytest.mark.parametrize("field", ["lastTimestamp", "eventTime"])
+def test_newest_warning_is_the_cause(field):
+    events = [("Old", "Warning", 1), ("New", "Warning", 3), ("Older", "Warning", 0), ("Scheduled", "Normal", 4)]
+    bodies = [
+        {"metadata": {"name": "e"}, "reason": reason, "type": kind, field: f"2026-03-04T09:00:0{second}Z"}
+        for reason, kind, second in events
+    ]
+    assert of_events([CoreEvent.from_json(body) for body in bodies]) == "New"
+
+
+@pytest.mark.parametrize(
+    ("container", "result"),
+    [
+        (ended("power", 11, "wrong\x1b password"), DriverEnd(11, "wrong password")),
+        (ended("power", 0, "x" * 500), DriverEnd(0, "x" * 400)),
+        (ended("power", 137, "not located", "ContainerStatusUnknown"), DriverEnd(137, "")),
+        (made_up("power"), None),
+        (waiting("ContainerCreating"), None),
+        (ended("other", 1), None),
+    ],
+)
+def test_driver_result_is_read_from_its_terminated_container(container, result):
+    assert driver_end(JOB, pod(container)) == result
+    assert driver_end(Job.from_json({"metadata": {"name": "script"}}), pod(container)) is None

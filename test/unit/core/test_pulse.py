@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api.core import Lease
 from homelab_autoscaler.lifecycle.pulse import KubeletPulse, Pulse
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
 
 
 class Leases:
@@ -14,10 +14,13 @@ class Leases:
         self.version = "1"
         self.uid = "u"
         self.reads = 0
+        self.error = None
 
     def get(self, kind, name, namespace):
         assert (kind, name, namespace) == (Lease, "node-worker-01", "kube-node-lease")
         self.reads += 1
+        if self.error:
+            raise self.error
         if self.version is None:
             raise NotFoundError("no such Lease", status=404)
         metadata = {"name": name, "namespace": namespace, "uid": self.uid, "resourceVersion": self.version}
@@ -211,3 +214,43 @@ def test_nodes_that_nobody_looks_at_any_more_are_forgotten(make, clock):
         )
         clock.step(60)
     assert len(pulse._seen) <= 1025
+
+
+def test_forbidden_lease_gives_no_result_and_other_errors_are_raised(make, pulse, leases):
+    leases.error = ForbiddenError("forbidden", status=403)
+    assert pulse.read(make.node("False")) is Pulse.UNKNOWN
+    assert pulse.heard_lately(make.node()) is False
+    leases.error = ApiError("unavailable", status=503)
+    for read in (pulse.read, pulse.heard_lately):
+        with pytest.raises(ApiError, match="unavailable"):
+            read(make.node("False"))
+
+
+@pytest.mark.parametrize(("seconds", "heard"), [(23, True), (24, True), (25, False)])
+def test_lease_renewal_is_recent_only_if_the_previous_read_is_recent(make, pulse, leases, clock, seconds, heard):
+    pulse.heard_lately(make.node())
+    clock.step(seconds)
+    leases.version = "2"
+    assert pulse.heard_lately(make.node()) is heard
+    clock.step(5)
+    assert pulse.heard_lately(make.node()) is heard
+
+
+@pytest.mark.parametrize(("version", "expected"), [("1", Pulse.SILENT), ("2", Pulse.UNKNOWN)])
+def test_unknown_status_restarts_the_heartbeat_timeout_only_if_the_lease_changed(
+    make, pulse, leases, clock, version, expected
+):
+    pulse.read(make.node("False"))
+    clock.step(30)
+    leases.version = version
+    pulse.read(make.node("Unknown", "NodeStatusUnknown"), closely=True)
+    clock.step(10)
+    assert pulse.read(make.node("False")) is expected
+
+
+def test_deleted_lease_is_not_a_heartbeat(make, pulse, leases):
+    node = make.node("False")
+    pulse.read(node)
+    leases.version = None
+    assert pulse.read(node) is Pulse.MISSING
+    assert pulse.read(make.node("Unknown", "NodeStatusUnknown"), closely=True) is Pulse.SILENT

@@ -1,10 +1,19 @@
+import json
+from dataclasses import replace
+
 import pytest
+from lab.objects import instant
 
 from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.lifecycle.job_failure import last_failure
 from homelab_autoscaler.lifecycle.monitor import needed
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.release import still_asked
+from homelab_autoscaler.lifecycle.scopes import node_of_machine
+from homelab_autoscaler.lifecycle.slot_jobs import recorded_names
 from homelab_autoscaler.phase import MachineState, Operation, fires, may_release, row, state
 
 
@@ -188,3 +197,216 @@ def test_a_claim_waits_for_a_machine_that_says_not_ready_moments_after_it_was_to
     assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=119).law_input()) is None
     assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=120).law_input()) is Operation.START_NODE
     assert fires(make.scope(claim, node=make.node("Unknown"), jobs=jobs, at=1).law_input()) is Operation.START_NODE
+
+
+CLAIM = "uid-worker-01-7f4b9c00"
+LOST = {"open": True, "lost": "JobVanished", "asker": CLAIM, "releases": [instant(-900), instant(-120)]}
+
+
+def slot_with(make, ledger=None, *, paid=None, returned=None, lent=None, **fields):
+    """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
+    annotations = {
+        names.ANNOTATION_SHUTDOWN_LEDGER: ledger and json.dumps(ledger),
+        names.ANNOTATION_POWER_DEBT: paid and json.dumps({"since": instant(-9000), "paidAt": instant(paid)}),
+        names.ANNOTATION_RETURN_UNTIL: returned and instant(returned),
+        names.ANNOTATION_LAST_RECLAIM: lent is not None and json.dumps({"reclaimUid": "uid-r", "lent": lent}),
+    }
+    return make.slot(metadata={"annotations": {key: value for key, value in annotations.items() if value}}, **fields)
+
+
+def node_since(status, changed, created=-3600):
+    ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and instant(changed)}
+    metadata = {"name": "node-worker-01", "creationTimestamp": instant(created)}
+    return CoreNode.from_json({"metadata": metadata, "status": {"conditions": [ready] if status else []}})
+
+
+@pytest.mark.parametrize(
+    ("ledger", "job", "attempted", "pending"),
+    [
+        (None, None, None, True),
+        (None, None, -119, True),
+        (None, None, -120, False),
+        (None, None, -121, False),
+        (None, {"end": "Failed"}, None, False),
+        (None, {"end": None}, -500, True),
+        (None, {"end": "Failed", "owner": "other"}, None, True),
+        (None, {"end": "Failed", "kind": "startup"}, None, True),
+        ({"idle": True, "asker": CLAIM}, {"end": "Failed"}, None, True),
+        ({"idle": True}, {"end": "Failed"}, None, True),
+        ({"idle": True, "asker": "other"}, {"end": "Failed"}, None, False),
+        ({"idle": True, "asker": CLAIM, "nobody": True}, {"end": "Failed"}, None, False),
+        (LOST, None, None, False),
+        ({**LOST, "releases": [instant(-121)]}, None, None, False),
+        ({**LOST, "releases": [instant(-900), instant(-119)]}, None, -500, True),
+        ({**LOST, "open": False}, None, None, True),
+        ({**LOST, "lost": ""}, None, None, True),
+        ({**LOST, "asker": "other"}, None, None, True),
+        ({**LOST, "releases": []}, None, None, True),
+    ],
+)
+def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, ledger, job, attempted, pending):
+    status = {"lastShutdownAttemptAt": attempted and instant(attempted)}
+    claim = make.claim(phase="ready", committed=True, marked=True, **status)
+    jobs, slot = [make.job(**job)] if job else [], slot_with(make, ledger)
+    assert make.scope(claim, node=make.node("Unknown"), pulse=Pulse.SILENT, jobs=jobs, slot=slot).owed is pending
+
+
+@pytest.mark.parametrize(
+    ("node", "pulse", "history", "expected"),
+    [
+        (node_since("True", -50), Pulse.UNKNOWN, {}, True),
+        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -51}, True),
+        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -50}, False),
+        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -99, "returned": -49}, False),
+        (node_since("True", -50), Pulse.UNKNOWN, {"returned": -49, "lent": False}, False),
+        (node_since("True", -50), Pulse.UNKNOWN, {"returned": -49, "lent": True}, True),
+        (node_since("True", None), Pulse.UNKNOWN, {"paid": -51}, False),
+        (node_since("False", -50), Pulse.UNKNOWN, {}, False),
+        (node_since("False", -50), Pulse.ALIVE, {"paid": -51}, False),
+        (node_since("False", -60, created=-50), Pulse.ALIVE, {"paid": -51}, True),
+        (node_since(None, None), Pulse.ALIVE, {}, False),
+        (None, Pulse.MISSING, {}, False),
+    ],
+)
+def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, pulse, history, expected):
+    slot = slot_with(make, spec={"killIfCommands": ["game"]}, **history)
+    assert make.scope(node=node, pulse=pulse, slot=slot).owner_came is expected
+    assert not make.scope(make.claim(), node=node, pulse=pulse, slot=slot).owner_came
+    assert not make.scope(node=node, pulse=pulse, slot=slot_with(make, **history)).owner_came
+
+
+@pytest.mark.parametrize(
+    ("ledger", "status", "node", "pulse", "expected"),
+    [
+        ({}, {}, None, Pulse.MISSING, True),
+        ({"open": True}, {}, None, Pulse.MISSING, False),
+        ({"nobody": False}, {}, None, Pulse.MISSING, False),
+        ({"asker": "other"}, {}, None, Pulse.MISSING, False),
+        ({}, {"readyAt": instant(-20)}, None, Pulse.MISSING, False),
+        ({}, {}, node_since("Unknown", -31), Pulse.SILENT, True),
+        ({}, {}, node_since("Unknown", -30), Pulse.SILENT, True),
+        ({}, {}, node_since("Unknown", -29), Pulse.SILENT, False),
+        ({}, {}, node_since("Unknown", None), Pulse.SILENT, False),
+        ({}, {"powerRequestedAt": None}, node_since("Unknown", -31), Pulse.SILENT, False),
+        ({}, {}, node_since("Unknown", -31), Pulse.UNKNOWN, False),
+        ({}, {}, node_since("True", -31), Pulse.SILENT, False),
+    ],
+)
+def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, ledger, status, node, pulse, expected):
+    claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": instant(-30), **status})
+    slot = slot_with(make, {"nobody": True, "asker": CLAIM, **ledger})
+    assert make.scope(claim, node=node, pulse=pulse, slot=slot).found_nobody(claim) is expected
+
+
+@pytest.mark.parametrize(
+    ("job", "paid", "created", "powered_on", "proven"),
+    [
+        (None, None, -99, None, False),
+        (("shutdown", "Complete"), None, -99, None, True),
+        (("shutdown", "Failed"), None, -99, None, False),
+        (("startup", "Complete"), None, -99, None, False),
+        (("shutdown", "Complete"), None, -50, -50, True),
+        (("shutdown", "Complete"), None, -49, None, False),
+        (("shutdown", "Complete"), None, -99, -49, False),
+        (("shutdown", "Complete"), -10, -99, -49, True),
+        (None, 1, -99, None, False),
+    ],
+)
+def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(make, job, paid, created, powered_on, proven):
+    claim = make.claim(phase="completed", powerRequestedAt=powered_on and instant(powered_on))
+    jobs, node = [make.job(*job, ended=-50)] if job else [], make.node("Unknown", created=created)
+    assert make.scope(claim, node=node, jobs=jobs, slot=slot_with(make, paid=paid)).proven_off is proven
+
+
+@pytest.mark.parametrize(("at", "ended", "proven"), [(9, -5, False), (10, 10, True), (20, 20, True), (30, 20, True)])
+def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, proven):
+    jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
+    scope = make.scope(jobs=jobs, slot=slot_with(make, {"endedAt": instant(20)}, paid=10), at=at)
+    assert (scope.shutdown_ended_at(), scope.proven_off) == (make.at(ended), proven)
+
+
+@pytest.mark.parametrize(
+    ("ledger", "counted", "job", "missing"),
+    [
+        ({}, "", "", ""),
+        ({"asker": ""}, "", "", ""),
+        ({"asker": "deleted-claim"}, "", "", "off-1"),
+        ({"countedJob": "off-1"}, "", "", "off-1"),
+        ({}, "off-1", "another", "off-1"),
+        ({}, "off-1", "off-1", ""),
+        ({"open": False}, "off-1", "", ""),
+    ],
+)
+def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, ledger, counted, job, missing):
+    slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM, **ledger})
+    jobs = [make.job("startup", name=job)] if job else []
+    scope = make.scope(make.claim(shutdownJobName=counted), jobs=jobs, slot=slot)
+    assert (scope.missing_shutdown, scope.law_input().shutdown_in_flight) == (missing, bool(missing))
+
+
+def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
+    pending = make.slot(metadata={"annotations": {names.ANNOTATION_POWER_DEBT: "{}"}})
+    assert make.scope().never_used
+    assert not make.scope(make.claim()).never_used
+    assert not make.scope(slot=pending).never_used
+    assert not make.scope(slot=make.slot(status={"activationsTotal": 1})).never_used
+
+
+@pytest.mark.parametrize(("deleted", "handled"), [(True, True), (True, False), (False, True)])
+def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, deleted, handled):
+    reclaim = make.reclaim()
+    metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
+    slot = slot_with(make, lent=False if handled else None, spec={"killIfCommands": ["game"]})
+    scope = make.scope(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
+    assert scope.returning is (deleted and handled)
+    assert not replace(scope, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).returning
+
+
+@pytest.mark.parametrize(
+    ("claim", "kept_on"),
+    [
+        ({"phase": "ready"}, False),
+        ({"phase": "failed"}, True),
+        ({"phase": "ready", "marked": True, "annotations": {names.ANNOTATION_END_REASON: "NodeDeleted"}}, True),
+    ],
+)
+def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, claim, kept_on):
+    claim, slot = make.claim(committed=True, **claim), slot_with(make, returned=600)
+    assert make.scope(claim, slot=slot).returned_until == (make.at(600) if kept_on else None)
+    assert make.scope(claim, slot=slot, at=601).returned_until is None
+
+
+@pytest.mark.parametrize(
+    ("phase", "reason", "asker", "expected"),
+    [
+        ("failed", "StartupJobTimeout", None, ("StartupJobTimeout", "no image")),
+        ("failed", "StartupJobFailed", "older-claim", ("StartupJobFailed", "no image")),
+        ("failed", "StartupJobFailed", CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        ("failed", "DeadlineExceeded", "uid-worker-01", ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        (None, None, CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        ("failed", "DeadlineExceeded", None, None),
+        ("pending", None, CLAIM, None),
+    ],
+)
+def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(make, phase, reason, asker, expected):
+    older = make.claim("older", "failed", created=-900, reason="StartupJobFailed", message="outdated", attempt=3)
+    claims = [older, make.claim(phase=phase, reason=reason, message="no image", attempt=1)] if phase else []
+    found = last_failure(make.scope(*claims, slot=slot_with(make, asker and {"asker": asker, "said": "no route"})))
+    assert [(c.type, c.status, c.reason, c.message) for c in found] == (
+        [("JobFailed", "True", *expected)] if expected else []
+    )
+
+
+def test_jobs_are_looked_up_by_name_for_active_claims_and_pending_shutdowns(make):
+    claims = [
+        make.claim("a", "pending", jobName="a-on"),
+        make.claim("b", "failed", committed=True, jobName="b-on", shutdownJobName="b-off"),
+        make.claim("c", "failed", jobName="c-on"),
+    ]
+    assert recorded_names(slot_with(make, {"jobName": "off-1"}), claims) == ["a-on", "b-on", "b-off", "off-1"]
+
+
+def test_schedule_of_a_slot_is_not_indexed_by_its_node():
+    spec = {"slotRef": {"name": "m"}, "schedule": {"windows": [{"from": "09:00", "to": "10:00"}]}}
+    body = {"metadata": {"name": "hours"}, "spec": spec, "status": {"nodeRef": {"name": "node-m"}}}
+    assert list(node_of_machine(ScheduledMachine.from_json(body))) == []

@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.which_machine import Identity, Machines, Twins, identity_of, recorded
+from homelab_autoscaler.lifecycle.which_machine import Identity, Machines, Twins, Which, identity_of, recorded
 
 UUID, OTHER = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
 SWAPPED = "44454C4C-4200-1035-8052-B4C04F5A3132"
@@ -178,3 +178,67 @@ def test_a_node_that_says_what_another_slot_recorded_concerns_that_one(slot):
     nodes = [node("node-b", UUID, ID)]
     twins = Twins(Machines.listed(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name])
     assert twins.of(nodes[0]) == {"node-a"}
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "uuid", "machine", "shared", "copied"),
+    [
+        ("True", "True", OTHER, ID, True, True),
+        ("True", "True", UUID, OTHER_ID, True, False),
+        ("True", "False", UUID, ID, False, False),
+        ("True", "Unknown", UUID, ID, False, False),
+        ("True", None, UUID, ID, False, False),
+        ("False", "True", UUID, ID, False, False),
+    ],
+)
+def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, machine, shared, copied):
+    nodes = [node("node-a", ready=own), node("other", uuid, machine, other)]
+    found = Machines.listed([], nodes).judge(slot("a"), nodes[0])
+    assert (bool(found.shared), found.copied) == (shared, copied)
+
+
+@pytest.mark.parametrize(
+    ("own", "others", "elsewhere"),
+    [
+        (None, [node("x")], "x"),
+        (node("node-a", ready="Unknown"), [node("x")], "x"),
+        (node("node-a", ready="False"), [node("x")], ""),
+        (None, [node("x", ready="Unknown")], ""),
+        (None, [node("x", ready="False")], ""),
+        (None, [node("x"), node("y", ready="Unknown")], "x"),
+        (None, [node("x"), node("y")], ""),
+        (None, [node("x", UUID, OTHER_ID)], ""),
+        (None, [node("x"), node("y", OTHER, ID)], "x"),
+    ],
+)
+def test_machine_is_found_under_another_name_only_on_a_single_ready_node(slot, own, others, elsewhere):
+    a = slot("a", UUID, ID)
+    assert Machines.listed([a], others).judge(a, own) == Which(elsewhere=elsewhere)
+
+
+@pytest.mark.parametrize(("theirs", "state"), [([], "is not there"), ([node("node-b", ready="Unknown")], "is silent")])
+def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, theirs, state):
+    slots, own = [slot("a"), slot("b", UUID, ID)], node("node-a")
+    assert Machines.listed(slots, theirs).judge(slots[0], own).wrong.endswith(f"whose own node node-b {state}")
+
+
+@pytest.mark.parametrize(("others", "affected"), [(["x"], {"x"}), (["x", "y"], set())])
+def test_change_of_a_node_affects_the_single_node_that_has_its_slots_machine(slot, others, affected):
+    a = slot("a", UUID, ID)
+    nodes = [node("node-a", OTHER, OTHER_ID), *map(node, others)]
+    twins = Twins(Machines.listed([a], nodes), lambda name: [a] if name == "node-a" else [])
+    assert twins.of(nodes[0]) == affected
+    assert twins.of(nodes[0]) == set()
+
+
+def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
+    assert identity_of(node("a", UUID, UUID)) == Identity(
+        "44454c4c420010358052b4c04f5a3132", "4c4c4544004235108052b4c04f5a3132"
+    )
+    assert identity_of(node("a", "01", "ab" * 100)) == Identity("01", "ab" * 64)
+
+
+def test_manually_written_record_is_normalized(slot_of):
+    text = json.dumps({"systemUUID": UUID, "machineID": ID.upper()})
+    found = recorded(slot_of("a", annotations={names.ANNOTATION_MACHINE: text}))
+    assert found == Identity("44454c4c420010358052b4c04f5a3132", ID)
