@@ -5,6 +5,8 @@ from virtual.rest import at_rest, commands_of_jobs
 
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.kubelet.runtime import NotReadyYetError
 
 pytestmark = pytest.mark.faults
 
@@ -128,3 +130,41 @@ def test_a_shutdown_that_never_ran_is_not_a_machine_that_was_told(cluster):
     cluster.unclaim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=2400)
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "nobody told it anything"
+
+
+def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown(cluster):
+    cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 30}})
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    assert cluster.until("reported", lambda: "JobCannotStart" in cluster.reasons(), within=30) == 2
+    cluster.until("finalizer removed", lambda: not cluster.fresh(claim).committed, within=60)
+    assert cluster.fresh(claim).status.message == (
+        f"Job {claim.name}-startup: ImagePullBackOff: no such image; "
+        "Job was active longer than specified deadline; no container of it ever ran"
+    )
+    assert commands_and_shutdown_jobs(cluster) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("waiting", "host", "seconds", "shutdowns"),
+    [
+        ("ImagePullBackOff", "ready", 5, 0),
+        ("ImagePullBackOff", "unreachable", 5, 1),
+        ("ContainerCreating", "ready", 5, 1),
+        ("ContainerCreating", "ready", 25, 0),
+        ("ContainerCreating", "cordoned", 5, 0),
+    ],
+)
+def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, waiting, host, seconds, shutdowns):
+    cluster.machine()
+    cluster.script("on", "m", trouble=NotReadyYetError("not yet", waiting=waiting))
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": host == "cordoned"}}))
+    claim = cluster.claim()
+    cluster.run(seconds)
+    if host == "unreachable":
+        unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
+        cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
+    cluster.unclaim(claim)
+    cluster.run(30)
+    assert len(commands_and_shutdown_jobs(cluster)[1]) == shutdowns
+    assert shutdowns or cluster.phase(claim) == "gone"

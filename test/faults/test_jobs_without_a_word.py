@@ -3,6 +3,7 @@
 import pytest
 from virtual.operator import Died
 from virtual.rest import at_rest
+from virtual.strikes import Strike
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -231,3 +232,69 @@ def test_a_release_leaves_its_token_where_nobody_can_change_it(cluster):
     path = "/spec/template/metadata/annotations/" + names.ANNOTATION_RELEASED.replace("/", "~1")
     with pytest.raises(Exception, match="immutable"):
         cluster.client.patch(Job, job.name, "lab", JsonPatch([{"op": "remove", "path": path}]))
+
+
+@pytest.mark.parametrize(
+    ("meddling", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
+)
+def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(cluster, meddling, commands):
+    cluster.machine()
+    dies_before_release(cluster)
+    claim = cluster.claim()
+    cluster.run(2)
+    (job,) = cluster.jobs()
+    cluster.unclaim(claim)
+    cluster.restart()
+    actions = {
+        "none": lambda: None,
+        "annotate": lambda: cluster.annotate(job, {"example.com/seen": "true"}),
+        "unsuspend": lambda: suspend(cluster, value=False),
+        "delete": lambda: sweep(cluster),
+    }
+    Strike(cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, does=actions[meddling])
+    cluster.run(10)
+    assert cluster.get(Job, job.name) is None
+    assert cluster.commands() == commands
+
+
+def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_the_claim(cluster):
+    cluster.machine()
+    cluster.script("on", "m", seconds=15.0)
+    claim = cluster.claim()
+    cluster.run(3)
+    suspend(cluster)
+    cluster.run(2)
+    assert (cluster.jobs(), cluster.commands()) == ([], ["on"])
+    assert cluster.condition(cluster.fresh(claim), "JobLost").reason == "JobSuspended"
+    assert cluster.reasons(claim.name).count("JobSuspended") == 1
+
+
+@pytest.mark.parametrize(("finished", "commands"), [(False, []), (True, ["on"])])
+def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finished(cluster, finished, commands):
+    cluster.machine()
+    cluster.machine("other", declare=False)
+    cluster.kill()
+    cluster.claim_by_hand("c")
+    pod = {
+        "restartPolicy": "Never",
+        "nodeName": "host",
+        "containers": [{"name": "c", "image": "i", "command": ["off", "other"]}],
+    }
+    spec = {"suspend": not finished, "template": {"spec": pod}}
+    cluster.script("off", "other", sends=0)
+    foreign = cluster.client.create_json(Job, {"metadata": {"name": "c-startup"}, "spec": spec}, "lab")
+    cluster.run(5)
+    cluster.start()
+    cluster.run(20)
+    assert (cluster.commands(), cluster.get(Job, "c-startup").uid != foreign.uid) == (commands, finished)
+
+
+def test_pod_of_a_deleted_shutdown_job_is_stopped_within_a_second(cluster):
+    cluster.unclaim(cluster.ready(cluster.machine(boot_seconds=5.0, stop_seconds=200.0)))
+    cluster.script("off", "m", hangs=True)
+    cluster.until("running", lambda: running(cluster, "off"), within=60)
+    (job,) = (job for job in cluster.jobs() if not job.finished)
+    cluster.client.delete(Job, job.name, "lab", propagation="Orphan")
+    assert cluster.until("stopped", lambda: all(pod.ended for pod in cluster.pods()), within=10, step=0.5) == 1
+    cluster.run(3)
+    assert cluster.condition(cluster.slot(), "JobLost").reason == "JobVanished"

@@ -378,3 +378,28 @@ def test_pods_that_are_deleted_at_the_limit_have_their_grace_and_no_more_than_ha
     assert commands_of_jobs(driven) == ["on"]
     driven.until("told to go", lambda: commands_of_jobs(driven) == ["on", "off"], within=8)
     assert driven.reasons().count("DrainForced") == 1
+
+
+@pytest.mark.parametrize(
+    ("code", "message", "power", "shutdowns"),
+    [
+        (0, "on: redfish: powered on", ("True", "DeviceSaysOn"), 0),
+        (0, "off: redfish: still off", ("False", "DeviceSaysOff"), 0),
+        (11, "credentials: rejected", ("Unknown", "NotAsked"), 0),
+        (14, "not proven: no answer", ("Unknown", "NotProvable"), 1),
+    ],
+)
+def test_driver_result_sets_the_power_condition_and_decides_on_a_shutdown(driven, code, message, power, shutdowns):
+    says(driven, "on", code, message)
+    driven.script("off", "m", hangs=True)
+    driven.run(1)
+    assert power_said(driven) == ("Unknown", "NotAsked")
+    claim = driven.claim()
+    driven.run(10)
+    assert (driven.phase(claim), len(shutdown_jobs(driven))) == ("failed" if code else "booting", shutdowns)
+    driven.restart()
+    driven.run(1)
+    (found,) = (entry for entry in driven.slot().status.conditions if entry.type == SlotCondition.POWER)
+    assert (found.status, found.reason, found.message) == (*power, f"Job {claim.name}-startup: {message}")
+    assert not code or driven.fresh(claim).status.message == found.message
+    assert driven.slot().status.observed_generation == 1

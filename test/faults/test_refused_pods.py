@@ -1,6 +1,7 @@
 """A Job that the API server takes and whose pods it refuses: told by the Job controller's event, after the release."""
 
 import pytest
+from virtual.refusing import Answer, Asked, Refuser
 from virtual.rest import at_rest, commands_of_jobs
 
 from homelab_api import names
@@ -206,3 +207,23 @@ def test_without_a_word_of_the_job_controller_a_job_without_a_pod_is_left_to_its
     assert cluster.condition(cluster.slot(), SlotCondition.REFUSED) is None
     cluster.until("ended", lambda: cluster.phase(claim) == "failed", within=600)
     assert cluster.reason(claim) == "StartupJobTimeout"
+
+
+def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
+    cluster.machine()
+    refuse_pods(cluster, QUOTA)
+    claim = cluster.claim()
+    assert cluster.until("reported", lambda: QUOTA in refused(cluster.slot()), within=30) == 20
+    assert "Error creating" not in refused(cluster.slot())
+    assert (cluster.jobs(), cluster.fresh(claim).status.power_requested_at) == ([], None)
+
+
+@pytest.mark.parametrize(
+    ("message", "commands"),
+    [('admission webhook "w" does not support dry run', ["off"]), ('admission webhook "w" denied the request', [])],
+)
+def test_rejected_dry_run_blocks_a_shutdown_unless_dry_runs_are_unsupported(cluster, message, commands):
+    cluster.refuse_by(Refuser([(Asked("POST", ".*/jobs", dry_run=True), Answer(400, "BadRequest", message))]).answer)
+    cluster.unclaim(cluster.ready(cluster.machine(boot_seconds=5.0)))
+    cluster.run(10)
+    assert commands_of_jobs(cluster) == ["on", *commands]

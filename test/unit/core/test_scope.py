@@ -14,6 +14,7 @@ from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.release import still_asked
 from homelab_autoscaler.lifecycle.scopes import node_of_machine
 from homelab_autoscaler.lifecycle.slot_jobs import recorded_names
+from homelab_autoscaler.lifecycle.which_machine import Which
 from homelab_autoscaler.phase import MachineState, Operation, fires, may_release, row, state
 
 
@@ -406,7 +407,25 @@ def test_jobs_are_looked_up_by_name_for_active_claims_and_pending_shutdowns(make
     assert recorded_names(slot_with(make, {"jobName": "off-1"}), claims) == ["a-on", "b-on", "b-off", "off-1"]
 
 
+def schedule(*, enabled=True, **spec):
+    spec = {"slotRef": {"name": "m"}, "schedule": {"hoursOfDay": ["9"], "enabled": enabled}, **spec}
+    metadata = {"name": "hours", "resourceVersion": "1"}
+    return ScheduledMachine.from_json({"metadata": metadata, "spec": spec, "status": {"nodeRef": {"name": "node-m"}}})
+
+
 def test_schedule_of_a_slot_is_not_indexed_by_its_node():
-    spec = {"slotRef": {"name": "m"}, "schedule": {"windows": [{"from": "09:00", "to": "10:00"}]}}
-    body = {"metadata": {"name": "hours"}, "spec": spec, "status": {"nodeRef": {"name": "node-m"}}}
-    assert list(node_of_machine(ScheduledMachine.from_json(body))) == []
+    assert list(node_of_machine(schedule())) == []
+
+
+@pytest.mark.parametrize(("spec", "blocks"), [({}, True), ({"enabled": False}, False), ({"killSwitch": True}, False)])
+def test_unreadable_schedule_blocks_the_slot_only_while_it_is_in_effect(make, spec, blocks):
+    scope = replace(make.scope(), schedules=(schedule(), schedule(priority="high", **spec)))
+    assert scope.too_new == ('ScheduledMachine hours, spec.priority: this version cannot read "high"' if blocks else "")
+
+
+def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machine(make):
+    taint = {"key": "example.com/booting", "effect": "NoSchedule"}
+    scope = make.scope(node=make.node(taints=[taint]))
+    assert scope.unusable is None
+    assert taint["key"] in replace(scope, group=make.group(nodeReadinessTaints=[taint])).unusable
+    assert replace(scope, which=Which(wrong="another machine")).unusable == "another machine"
