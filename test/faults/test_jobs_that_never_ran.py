@@ -161,6 +161,8 @@ def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, w
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": host == "cordoned"}}))
     claim = cluster.claim()
     cluster.run(seconds)
+    (event,) = (entry for entry in cluster.said if entry.reason == "JobCannotStart" and entry.name == "m")
+    assert ("Unschedulable" if host == "cordoned" else ": not yet") in event.message
     if host == "unreachable":
         unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
         cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})

@@ -429,3 +429,11 @@ def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machin
     assert scope.unusable is None
     assert taint["key"] in replace(scope, group=make.group(nodeReadinessTaints=[taint])).unusable
     assert replace(scope, which=Which(wrong="another machine")).unusable == "another machine"
+
+
+def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(make):
+    jobs, booting = [make.job("shutdown", "Failed")], make.claim(phase="booting", committed=True)
+    ends = [make.scope(node=make.node(), jobs=jobs, at=at).settle_until() for at in (119, 120, 121)]
+    assert ends == [make.at(120), None, None]
+    assert make.scope(booting, node=make.node("Unknown"), jobs=jobs).settle_until() is None
+    assert not make.scope(node=make.node("False")).law_input().off_confirmed
