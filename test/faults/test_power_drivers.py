@@ -217,6 +217,8 @@ def test_a_question_whose_pod_cannot_start_says_why(driven):
     driven.script("ask", "m", image_missing=True)
     ask(driven, "1")
     driven.until("said", lambda: "cannot start: ImagePullBackOff" in str(driven.slot().status.conditions), within=10)
+    driven.until("timed out", lambda: Probed.read(driven.slot()).answer, within=150, step=10)
+    assert Probed.read(driven.slot()).answer == "ImagePullBackOff: no such image"
 
 
 @pytest.mark.slow
