@@ -226,3 +226,18 @@ def test_a_restart_changes_neither_order_nor_number(cluster, seconds):
     cluster.run(seconds - 8)
     cluster.restart()
     assert serve(cluster, claims, 1) == ["d", "c", "b", "a"]
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_waiting_claims_boot_oldest_first_as_soon_as_the_circuit_is_free(cluster, restart):
+    machines(cluster, names=("a", "b", "c"), boot_seconds=8)
+    claims = claim_each(cluster, ("a", "c", "b"), apart=1)
+    if restart:
+        cluster.kill()
+        cluster.run(10)
+        cluster.start()
+    assert serve(cluster, claims, 1, within=40) == ["a", "c", "b"]
+    statuses = [cluster.fresh(claim).status for claim in claims]
+    assert all((later.started_at - sooner.ready_at).total_seconds() <= 1 for sooner, later in pairwise(statuses))
+    assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None
+    assert "ScaleUpDeferred" not in cluster.reasons()

@@ -7,6 +7,7 @@ from virtual.rest import at_rest
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.settings import Settings
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
 
@@ -236,3 +237,43 @@ def test_a_manager_killed_at_any_write_of_it_sends_no_second_command(script, fir
             play(at, after=after, script=script)
         except AssertionError as error:
             raise AssertionError(f"{'after' if after else 'before'} write {at}: {error}") from error
+
+
+def test_taking_over_a_boot_ignores_boot_spacing_and_restarts_the_registration_timeout(cluster):
+    cluster.settings = Settings(job_timeout=20, registration_wait=9)
+    cluster.restart()
+    cluster.group(bootSpacing="10m")
+    cluster.machine(dead=True)
+    old = asked(cluster)
+    cluster.run(10)
+    new = cluster.claim_by_hand("newer")
+    cluster.run(2)
+    before, after = cluster.fresh(old).status, cluster.fresh(new).status
+    assert (after.phase, after.job_name, after.power_requested_at) == ("booting", before.job_name, before.started_at)
+    assert cluster.condition(cluster.fresh(new), "MachineCommitted").message.endswith("which this one superseded")
+    cluster.until("failed", lambda: cluster.phase(new) == "failed", within=40)
+    assert (cluster.fresh(new).status.finished_at - after.started_at).total_seconds() == 29
+    assert cluster.commands().count("on") == 1
+
+
+def test_a_hanging_job_of_the_superseded_claim_is_deleted_after_its_timeout(cluster):
+    cluster.settings = Settings(job_timeout=20, monitor_poll=7)
+    cluster.restart()
+    cluster.machine(dead=True)
+    cluster.script("on", "m", seconds=100)
+    asked(cluster)
+    (job,) = cluster.jobs()
+    cluster.claim_by_hand("newer")
+    cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=40)
+    assert (cluster.clock.now() - job.status.start_time).total_seconds() == 27
+    cluster.until("powered on again", lambda: cluster.commands() == ["on", "on"], within=10)
+
+
+def test_a_job_of_the_superseded_claim_that_the_cache_lacks_is_not_repeated(cluster):
+    cluster.machine(boot_seconds=15)
+    cluster.script("on", "m", seconds=14)
+    cluster.operator.held.add(Job)
+    asked(cluster)
+    new = cluster.claim_by_hand("newer")
+    cluster.until("ready", lambda: cluster.phase(new) == "ready", within=30)
+    assert cluster.commands() == ["on"]

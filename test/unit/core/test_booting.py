@@ -144,3 +144,24 @@ def test_of_those_who_begin_now_the_next_ones_take_note(make, settings, other):
     present.begins(first)
     assert present.obstacle(first) is None
     assert present.obstacle(second).said.reason == "CircuitBusy"
+
+
+@pytest.mark.parametrize(("age", "counts"), [(1029, True), (1030, False), (1031, False)])
+def test_a_stuck_boot_stops_counting_after_the_boot_budget_and_one_lock_timeout(make, settings, other, age, counts):
+    for facts in (
+        Facts(other(), [claim(make, startedAt=text(make, -age))]),
+        Facts(other(), [claim(make, startedAt=None, created=-age)]),
+        Facts(other(), jobs=[startup(make, -age, suspend=True)]),
+    ):
+        assert bool(waits(make, settings, facts, circuit="garage")) is counts
+
+
+def test_a_shutdown_job_does_not_count_as_a_boot(make, settings, other):
+    facts = Facts(other(), jobs=[make.job("shutdown"), make.job("backup")])
+    assert waits(make, settings, facts, circuit="garage", spacing=timedelta(minutes=1)) is None
+
+
+def test_a_circuit_with_more_boots_than_its_limit_is_busy(make, settings, other):
+    present = Present(Facts(other(), [claim(make)]), make.at(0), settings)
+    present.begins(Wanted(Key("lab", "worker-03"), "uid-3", make.at(0), "garage", Key("lab", "pool"), None))
+    assert present.obstacle(wanted(make, circuit="garage")).said.reason == "CircuitBusy"

@@ -188,3 +188,30 @@ def test_a_claim_waits_for_a_machine_that_says_not_ready_moments_after_it_was_to
     assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=119).law_input()) is None
     assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=120).law_input()) is Operation.START_NODE
     assert fires(make.scope(claim, node=make.node("Unknown"), jobs=jobs, at=1).law_input()) is Operation.START_NODE
+
+
+@pytest.mark.parametrize(
+    ("claim", "on", "job", "expected"),
+    [
+        (None, False, None, False),
+        (None, True, {}, True),
+        (None, True, {"suspended": True}, False),
+        (None, True, {"end": "Complete"}, False),
+        ({"phase": "pending"}, False, None, False),
+        ({"phase": "pending"}, True, None, True),
+        ({"phase": "booting"}, False, None, True),
+        ({"phase": "booting", "committed": True, "marked": True}, False, None, False),
+        ({"phase": "ready"}, True, None, False),
+    ],
+)
+def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make, claim, on, job, expected):
+    claims = [make.claim(**claim)] if claim else []
+    jobs = [] if job is None else [make.job(**job)]
+    assert needed(make.scope(*claims, node=make.node() if on else None, jobs=jobs)) is expected
+
+
+@pytest.mark.parametrize(("at", "why"), [(9, ""), (10, "the time of its claim is over")])
+def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, why):
+    job = make.job("startup", suspended=True)
+    claim = make.claim(phase="booting", committed=True, spec={"expiresAt": make.at(10)})
+    assert still_asked(make.scope(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job.uid) == why

@@ -1,0 +1,465 @@
+"""Each step of a boot, from the startup Job to the readiness gate: its timeout, its message and its power commands."""
+
+import json
+
+import pytest
+from virtual.cluster import NAMESPACE, Cluster
+from virtual.drivers import by_redfish
+from virtual.refusing import NO_RIGHT, Answer, Asked, Refuser
+from virtual.strikes import Strike
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.settings import Settings
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+
+SHORT = Settings(job_timeout=20, monitor_poll=7, registration_wait=9, gate_timeout=24, lock_timeout=30)
+"""The boot budget of these settings is 130 seconds."""
+NOT_READY = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+
+
+@pytest.fixture
+def cluster():
+    with Cluster(settings=SHORT) as running:
+        running.start()
+        yield running
+
+
+def startup(**fields):
+    return {"startupPodSpec": {"image": "power", "command": ["on", "m"], **fields}}
+
+
+def finish(cluster, claim, phase):
+    """Wait for the phase. Return the claim's status and the seconds since the claim was created."""
+    cluster.until(phase, lambda: cluster.phase(claim) == phase, within=200)
+    status = cluster.fresh(claim).status
+    return status, ((status.finished_at or status.ready_at) - claim.metadata.creation_timestamp).total_seconds()
+
+
+def events(cluster, reason):
+    return [event.message for event in cluster.said if event.reason == reason]
+
+
+def is_locked(cluster):
+    return names.ANNOTATION_LOCK in cluster.slot().metadata.annotations
+
+
+def delete_jobs(cluster):
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, NAMESPACE, propagation="Background")
+
+
+def creates_job(method, target, _body):
+    return method == "POST" and target.endswith("/jobs")
+
+
+def records_boot(_method, target, body):
+    return "/nodeclaims/" in target and b'"booting"' in body
+
+
+def unsuspends_job(method, target, body):
+    return method == "PATCH" and "/jobs/" in target and b"suspend" in body
+
+
+def refuse(cluster, method, path, answer=NO_RIGHT):
+    refuser = Refuser([(Asked(method, path), answer)])
+    cluster.refuse_by(refuser.answer)
+    return refuser
+
+
+# --- the startup Job --------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("script", "timeout", "reason", "seconds", "detail", "commands"),
+    [
+        ({"code": 1, "seconds": 2}, 300, "StartupJobFailed", 3, "backoff limit", ["on", "off"]),
+        ({"image_missing": True}, 5, "StartupJobTimeout", 6, "no container of it ever ran", []),
+        ({"seconds": 100}, 300, "StartupJobTimeout", 27, "it did not finish within 20s", ["on", "off"]),
+    ],
+    ids=["script fails", "image is missing", "Job controller does not end the Job"],
+)
+def test_a_failed_startup_job_fails_the_claim_and_is_undone_only_if_it_ran(
+    cluster, script, timeout, reason, seconds, detail, commands
+):
+    cluster.machine(slot=startup(timeoutSeconds=timeout), dead=True)
+    cluster.script("on", "m", **script)
+    claim = cluster.claim()
+    status, took = finish(cluster, claim, "failed")
+    assert (status.reason, took) == (reason, pytest.approx(seconds, abs=1))
+    assert detail in status.message
+    cluster.until("released", lambda: not cluster.fresh(claim).committed, within=60)
+    assert cluster.commands() == commands
+
+
+def test_a_job_past_its_deadline_whose_pod_does_not_stop_fails_the_claim_after_a_grace_period(cluster):
+    cluster.settings = SHORT.model_copy(update={"job_failure_target_grace": 4})
+    cluster.restart()
+    cluster.machine()
+    cluster.script("on", "m", hangs=True)
+    claim = cluster.claim()
+    cluster.run(3)
+    (job,) = cluster.jobs()
+    target = {"type": "FailureTarget", "status": "True", "reason": "DeadlineExceeded", "message": "too late"}
+    conditions = [{**target, "lastTransitionTime": cluster.clock.now().isoformat()}]
+    cluster.client.patch(
+        Job, job.name, NAMESPACE, MergePatch({"status": {"conditions": conditions}}), subresource="status"
+    )
+    cluster.operator.before_turn()
+    cluster.operator.held.add(Job)  # The operator never sees the Failed condition, as with a pod that does not stop.
+    status, took = finish(cluster, claim, "failed")
+    assert (status.reason, took) == ("StartupJobTimeout", 7)
+    assert "too late" in status.message
+
+
+def test_a_deleted_startup_job_is_reported_once_and_not_run_again(cluster):
+    cluster.machine(boot_seconds=20)
+    claim = cluster.claim()
+    cluster.run(3)
+    (job,) = cluster.jobs()
+    committed = cluster.condition(cluster.fresh(claim), "MachineCommitted")
+    assert committed.message == f"Job {job.name} asked machine m to start"
+    delete_jobs(cluster)
+    cluster.run(1)
+    assert cluster.condition(cluster.fresh(claim), "JobLost").reason == "JobVanished"
+    assert finish(cluster, claim, "ready")[0].reason == "MachineReady"
+    assert events(cluster, "JobVanished") == [f"Job {job.name} is gone, and nobody saw how it ended"]
+    assert (cluster.commands(), is_locked(cluster)) == (["on"], False)
+
+
+def test_a_startup_job_that_is_removed_after_its_ttl_is_not_reported_as_lost(cluster):
+    cluster.settings = Settings(registration_wait=900)
+    cluster.machine(dead=True)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.kill()
+    cluster.run(603)
+    cluster.start()
+    cluster.run(2)
+    assert (cluster.phase(claim), cluster.jobs(), events(cluster, "JobVanished")) == ("booting", [], [])
+
+
+def test_a_startup_job_that_is_missing_from_the_cache_is_not_reported_as_lost(cluster):
+    cluster.machine(boot_seconds=5)
+    cluster.operator.held.add(Job)
+    finish(cluster, cluster.claim(), "ready")
+    assert (cluster.commands(), events(cluster, "JobVanished")) == (["on"], [])
+
+
+def test_a_boot_waits_while_an_unrelated_job_has_the_name_of_its_startup_job(cluster):
+    cluster.machine(boot_seconds=2)
+    claim = cluster.claim()
+
+    def take_the_name(method, target, body):
+        if creates_job(method, target, body) and not cluster.jobs():
+            pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "other"}]}
+            metadata = {"name": json.loads(body)["metadata"]["name"]}
+            cluster.client.create_json(
+                Job, {"metadata": metadata, "spec": {"suspend": True, "template": {"spec": pod}}}, NAMESPACE
+            )
+
+    cluster.operator.client.transport.before = take_the_name
+    cluster.run(12)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "JobNameTaken"
+    assert (cluster.phase(claim), cluster.commands(), is_locked(cluster)) == ("pending", [], False)
+    cluster.operator.client.transport.before = lambda *_: None
+    delete_jobs(cluster)
+    assert cluster.until("powered on", cluster.commands) <= 4
+
+
+@pytest.mark.parametrize(
+    ("answer", "commands"), [(NO_RIGHT, []), (Answer(504, "Timeout", "no reply"), ["off"])], ids=["rejected", "unknown"]
+)
+def test_a_deleted_claim_needs_no_shutdown_only_if_its_startup_job_was_certainly_not_created(cluster, answer, commands):
+    cluster.machine()
+    refuser = refuse(cluster, "POST", ".*/jobs", answer)
+    claim = cluster.claim()
+    cluster.run(3)
+    cluster.unclaim(claim)
+    refuser.rules.clear()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=200)
+    assert cluster.commands() == commands
+
+
+def test_a_claim_deleted_while_its_image_is_missing_needs_no_shutdown(cluster):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.run(10)
+    cluster.unclaim(claim)
+    assert cluster.until("gone", lambda: cluster.phase(claim) == "gone") <= 3
+    assert (cluster.commands(), cluster.jobs(), is_locked(cluster)) == ([], [], False)
+
+
+def test_a_boot_whose_pod_is_rejected_is_retried_with_a_new_job(cluster):
+    cluster.settings = SHORT.model_copy(update={"job_pod_wait": 4, "idle_resync": 10})
+    cluster.restart()
+    cluster.machine(boot_seconds=2)
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/pods", message="quota"))
+    claim = cluster.claim()
+    assert cluster.until("deferred", lambda: events(cluster, "ScaleUpDeferred")) == 4
+    assert (cluster.jobs(), cluster.fresh(claim).status.power_requested_at, is_locked(cluster)) == ([], None, False)
+    cluster.plane.server.faults.clear()
+    status, _ = finish(cluster, claim, "ready")
+    assert (status.reason, status.attempt, cluster.commands()) == ("MachineReady", 1, ["on"])
+
+
+# --- changes while the Job is being unsuspended -----------------------------------------------------------------------
+
+
+def reclaim(cluster, _claim):
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+
+
+@pytest.mark.parametrize(
+    ("when", "change", "why", "commands"),
+    [
+        (records_boot, Cluster.unclaim, "the law does not ask for StartNode any more", []),
+        (unsuspends_job, Cluster.unclaim, "its claim wants the machine no more", ["off"]),
+        (unsuspends_job, reclaim, "the machine is in its owner's hands", []),
+    ],
+    ids=["claim deleted before", "claim deleted after", "reclaimed after"],
+)
+def test_a_startup_job_is_deleted_if_its_claim_ends_while_it_is_unsuspended(cluster, when, change, why, commands):
+    cluster.machine()
+    claim = cluster.claim()
+    Strike(cluster, when, does=lambda: change(cluster, claim))
+    cluster.run(10)
+    assert [text.partition(" was not released: ")[2] for text in events(cluster, "ScaleUpDeferred")] == [why]
+    assert (cluster.commands(), is_locked(cluster)) == (commands, False)
+
+
+def test_a_shutdown_job_is_deleted_if_a_claim_arrives_while_it_is_unsuspended(cluster):
+    cluster.machine(boot_seconds=2)
+    cluster.unclaim(cluster.ready())
+    strike = Strike(cluster, unsuspends_job, does=lambda: cluster.claim_by_hand("new"))
+    cluster.run(10)
+    assert (strike.struck, cluster.commands()) == (True, ["on"])
+
+
+def test_a_startup_job_is_recreated_at_once_if_the_slot_changes_before_it_is_unsuspended(cluster):
+    cluster.machine()
+    cluster.machine("other", declare=False)
+    edit = MergePatch({"spec": {"startupPodSpec": {"command": ["on", "other"]}}})
+    Strike(cluster, creates_job, does=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
+    claim = cluster.claim()
+    cluster.run(3)
+    assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
+    assert cluster.fresh(claim).status.job_name == cluster.jobs()[0].name
+
+
+def test_a_startup_job_waits_five_seconds_after_the_last_job_on_the_same_bmc(cluster):
+    for name in ("m", "n"):
+        cluster.machine(name, slot=by_redfish(name))
+    cluster.claim("m")
+    cluster.until("finished", lambda: any(job.finished for job in cluster.jobs()))
+    claim = cluster.claim("n")
+    cluster.run(2)
+    assert cluster.fresh(claim).status.power_requested_at is None
+    cluster.run(5)
+    first, second = cluster.jobs()
+    assert (second.status.start_time - first.status.completion_time).total_seconds() == 5
+    assert events(cluster, "ScaleUpDeferred") == []
+
+
+# --- the readiness gate -----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("pool", "slot", "seconds", "message"),
+    [
+        ({}, startup(timeoutSeconds=304), 33, "node node-m did not register within 33s"),
+        ({"maxNodeProvisionTime": "136s"}, {}, 35, "node node-m did not register within 35s"),
+        ({}, by_redfish("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
+    ],
+    ids=["slow Job", "slow pool", "machine that sleeps"],
+)
+def test_a_claim_fails_if_its_node_does_not_register_in_time(cluster, pool, slot, seconds, message):
+    cluster.group(**pool)
+    cluster.machine(slot=slot, dead=True)
+    cluster.script("on", "m", seconds=5)
+    status, took = finish(cluster, cluster.claim(), "failed")
+    assert (status.reason, took) == ("ReadinessGateTimeout", seconds)
+    assert status.message.endswith(message)
+
+
+def test_a_claim_fails_if_its_node_keeps_a_readiness_taint(cluster):
+    cluster.group(maxNodeProvisionTime="136s")
+    cluster.machine(boot_seconds=5, taints=(NOT_READY,))
+    claim = cluster.claim()
+    cluster.until("registered", cluster.node)
+    registered = cluster.node().metadata.creation_timestamp
+    status, _ = finish(cluster, claim, "failed")
+    assert (status.reason, (status.finished_at - registered).total_seconds()) == ("ReadinessGateTimeout", 30)
+    assert NOT_READY["key"] in status.message
+    assert status.message.endswith(", 30s after it registered")
+    assert events(cluster, "UncordonRefused") == []
+
+
+def test_the_gate_timeout_counts_from_the_end_of_the_startup_job_if_the_node_registers_first(cluster):
+    cluster.machine(boot_seconds=2, taints=(NOT_READY,))
+    cluster.script("on", "m", seconds=10)
+    assert finish(cluster, cluster.claim(), "failed")[1] == 34
+
+
+def test_the_gate_timeout_counts_from_the_registration_if_the_startup_job_is_gone(cluster):
+    cluster.machine(boot_seconds=5, taints=(NOT_READY,))
+    claim = cluster.claim()
+    cluster.run(2)
+    delete_jobs(cluster)
+    status, _ = finish(cluster, claim, "failed")
+    assert (status.finished_at - cluster.node().metadata.creation_timestamp).total_seconds() == 24
+
+
+def test_a_boot_pauses_while_its_group_is_missing(cluster):
+    cluster.machine(boot_seconds=5)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.client.delete(Group, "pool", NAMESPACE)
+    cluster.client.patch(Group, "pool", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.run(12)
+    assert cluster.phase(claim) == "booting"
+    cluster.group()
+    finish(cluster, claim, "ready")
+
+
+@pytest.mark.parametrize("answer", [NO_RIGHT, Answer(503, "ServiceUnavailable", "try later")], ids=["403", "503"])
+def test_a_claim_fails_with_the_api_error_if_its_node_cannot_be_labelled(cluster, answer):
+    cluster.machine(boot_seconds=2)
+    refuse(cluster, "PATCH", "/api/v1/nodes/node-m", answer)
+    status, took = finish(cluster, cluster.claim(), "failed")
+    assert status.reason == "ReadinessGateTimeout"
+    assert answer.words in status.message
+    assert took >= 27
+
+
+def test_a_rejected_node_update_is_retried_after_15_seconds(cluster):
+    cluster.machine(boot_seconds=2)
+    refuser = refuse(cluster, "PATCH", "/api/v1/nodes/node-m")
+    claim = cluster.claim()
+    cluster.run(12)
+    refuser.rules.clear()
+    assert finish(cluster, claim, "ready")[1] < 27
+
+
+def test_the_gate_lifts_the_cordon_that_an_earlier_drain_left(cluster):
+    cluster.machine(boot_seconds=2, taints=(NOT_READY,))
+    claim = cluster.claim()
+    cluster.run(8)
+    cordon = {
+        "spec": {"taints": [], "unschedulable": True},
+        "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
+    }
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
+    assert finish(cluster, claim, "ready")[1] < 20
+    assert not cluster.node().spec.unschedulable
+
+
+def test_the_gate_stays_closed_for_a_node_that_is_usable_only_in_the_cache(cluster):
+    cluster.machine(boot_seconds=2)
+    cluster.script("on", "m", seconds=8)
+    claim = cluster.claim()
+    cluster.run(7)
+    opens = Strike(
+        cluster,
+        lambda method, target, _: method == "GET" and target.endswith("/nodes/node-m"),
+        before=True,
+        does=lambda: cluster.taint(NOT_READY),
+    )
+    cluster.run(8)
+    assert (opens.struck, cluster.phase(claim)) == (True, "booting")
+    cluster.taint()
+    cluster.run(1)
+    assert cluster.phase(claim) == "ready"
+
+
+def test_a_node_with_the_ids_of_another_running_machine_waits_a_minute_at_the_gate(cluster):
+    cluster.group(maxNodeProvisionTime="4m")
+    for name in ("a", "m"):
+        cluster.machine(name, boot_seconds=2, says=("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1"))
+    cluster.ready("a")
+    status, _ = finish(cluster, cluster.claim(), "ready")
+    assert (status.ready_at - cluster.node().metadata.creation_timestamp).total_seconds() == 60
+
+
+# --- a machine that is already on, or has an old Node object ----------------------------------------------------------
+
+
+def claim_running_machine(cluster, **spec):
+    cluster.kill()
+    cluster.machine(on=True, boot_seconds=2)
+    cluster.run(5)
+    claim = cluster.claim_by_hand("mine", **spec)
+    cluster.start()
+    return claim
+
+
+@pytest.mark.parametrize(("call", "seconds"), [(Call.MANUAL, 30), (Call.ADOPT, 0)])
+def test_a_running_machine_is_adopted_after_one_lock_timeout_or_at_once_on_request(cluster, call, seconds):
+    claim = claim_running_machine(cluster, call=call)
+    status, took = finish(cluster, claim, "ready")
+    assert (status.reason, took, status.power_requested_at) == ("MachineAdopted", pytest.approx(seconds, abs=1), None)
+    assert cluster.condition(cluster.fresh(claim), "MachineCommitted").message == "machine m was on already"
+    assert (cluster.commands(), cluster.fresh(claim).committed) == ([], True)
+
+
+def test_a_running_machine_without_a_readable_lease_is_adopted_a_minute_later(cluster):
+    claim = claim_running_machine(cluster)
+    refuse(cluster, "GET", ".*/leases/node-m")
+    assert 90 <= finish(cluster, claim, "ready")[1] <= 100
+
+
+def leave_old_node(cluster):
+    """Leave the Node object of a machine that lost power. The operator is stopped."""
+    cluster.kill()
+    cluster.machine(on=True, boot_seconds=2)
+    cluster.run(5)
+    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.run(60)
+    return cluster.node()
+
+
+@pytest.mark.parametrize(
+    ("delete", "allowed", "reported"),
+    [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeleteRefused"})],
+)
+def test_a_boot_deletes_an_old_node_object_if_the_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
+    cluster.group(deleteNodeObjects=delete)
+    old = leave_old_node(cluster)
+    if not allowed:
+        refuse(cluster, "DELETE", "/api/v1/nodes/node-m")
+    claim = cluster.claim()
+    cluster.start()
+    finish(cluster, claim, "ready")
+    assert (cluster.node().uid != old.uid) is (delete and allowed)
+    assert {"StaleNodeDeleted", "NodeDeleteRefused", "NodeDeletionWaits"} & set(cluster.reasons()) == reported
+
+
+def test_a_boot_waits_without_polling_fast_for_an_old_node_object_with_a_finalizer(cluster):
+    leave_old_node(cluster)
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": ["example.com/disks"]}}))
+    claim = cluster.claim()
+    cluster.start().before_turn()
+    cluster.operator.held.add(CoreNode)
+    cluster.run(12)
+    assert (cluster.node().marked, cluster.commands()) == (True, [])
+    cluster.operator.held.clear()
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": None}}))
+    finish(cluster, claim, "ready")
+
+
+def test_a_claim_deleted_before_the_cache_shows_it_powers_nothing_on(cluster):
+    cluster.machine()
+    cluster.run(1)
+    claim = cluster.claim()
+    cluster.operator.before_turn()
+    cluster.operator.held.add(NodeClaim)
+    cluster.unclaim(claim)
+    cluster.claim_by_hand(claim.name)
+    cluster.run(3)
+    assert (cluster.jobs(), is_locked(cluster), cluster.claims()[0].committed) == ([], False, False)
