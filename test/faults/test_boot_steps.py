@@ -17,9 +17,12 @@ from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
-SHORT = Settings(job_timeout=20, monitor_poll=7, registration_wait=9, gate_timeout=24, lock_timeout=30)
-"""The boot budget of these settings is 130 seconds."""
+SHORT = Settings(
+    job_timeout=20, monitor_poll=7, registration_wait=9, gate_timeout=24, uncordon_retry_max=7, lock_timeout=30
+)
+"""The boot budget of these settings is 127 seconds."""
 NOT_READY = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+IDS = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 
 
 @pytest.fixture
@@ -114,6 +117,17 @@ def test_a_job_past_its_deadline_whose_pod_does_not_stop_fails_the_claim_after_a
     status, took = finish(cluster, claim, "failed")
     assert (status.reason, took) == ("StartupJobTimeout", 7)
     assert "too late" in status.message
+
+
+def test_a_failed_job_does_not_fail_a_claim_that_was_deleted_before_the_cache_shows_it(cluster):
+    cluster.machine()
+    cluster.script("on", "m", code=1, seconds=2)
+    claim = cluster.claim()
+    cluster.run(1)
+    cluster.operator.held.add(NodeClaim)
+    cluster.unclaim(claim)
+    cluster.run(3)
+    assert cluster.phase(claim) == "booting"
 
 
 def test_a_deleted_startup_job_is_reported_once_and_not_run_again(cluster):
@@ -274,7 +288,7 @@ def test_a_startup_job_waits_five_seconds_after_the_last_job_on_the_same_bmc(clu
     ("pool", "slot", "seconds", "message"),
     [
         ({}, startup(timeoutSeconds=304), 33, "node node-m did not register within 33s"),
-        ({"maxNodeProvisionTime": "136s"}, {}, 35, "node node-m did not register within 35s"),
+        ({"maxNodeProvisionTime": "133s"}, {}, 35, "node node-m did not register within 35s"),
         ({}, by_redfish("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
     ],
     ids=["slow Job", "slow pool", "machine that sleeps"],
@@ -289,7 +303,7 @@ def test_a_claim_fails_if_its_node_does_not_register_in_time(cluster, pool, slot
 
 
 def test_a_claim_fails_if_its_node_keeps_a_readiness_taint(cluster):
-    cluster.group(maxNodeProvisionTime="136s")
+    cluster.group(maxNodeProvisionTime="133s")
     cluster.machine(boot_seconds=5, taints=(NOT_READY,))
     claim = cluster.claim()
     cluster.until("registered", cluster.node)
@@ -378,13 +392,58 @@ def test_the_gate_stays_closed_for_a_node_that_is_usable_only_in_the_cache(clust
     assert cluster.phase(claim) == "ready"
 
 
+def test_the_gate_stays_closed_for_a_claim_that_was_deleted_before_the_cache_shows_it(cluster):
+    cluster.machine(boot_seconds=4)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.operator.held.add(NodeClaim)
+    cluster.unclaim(claim)
+    cluster.run(16)
+    assert (cluster.power(), cluster.phase(claim)) == ("up", "booting")
+
+
 def test_a_node_with_the_ids_of_another_running_machine_waits_a_minute_at_the_gate(cluster):
     cluster.group(maxNodeProvisionTime="4m")
     for name in ("a", "m"):
-        cluster.machine(name, boot_seconds=2, says=("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1"))
+        cluster.machine(name, boot_seconds=2, says=IDS)
     cluster.ready("a")
     status, _ = finish(cluster, cluster.claim(), "ready")
     assert (status.ready_at - cluster.node().metadata.creation_timestamp).total_seconds() == 60
+
+
+def test_a_node_that_is_the_machine_of_another_slot_fails_the_gate_and_is_not_labelled(cluster):
+    cluster.machine(dead=True)
+    cluster.machine("b", boot_seconds=2, says=IDS)
+    cluster.ready("b")
+    cluster.in_loop(cluster.at("b").cut_power)
+    cluster.client.delete(CoreNode, "node-b", None)
+    cluster.rename("b", "node-m")
+    claim = cluster.claim()
+    cluster.in_loop(cluster.at("b").press_button)
+    status, _ = finish(cluster, claim, "failed")
+    assert (status.reason, "slot lab/b" in status.message) == ("ReadinessGateTimeout", True)
+    assert names.LABEL_NODE not in cluster.node().metadata.labels
+
+
+@pytest.mark.parametrize(
+    ("machine", "script", "reason"),
+    [
+        ({"dead": True}, {"hangs": True}, "StartupJobTimeout"),
+        ({"dead": True}, {}, "ReadinessGateTimeout"),
+        ({"boot_seconds": 2, "taints": (NOT_READY,)}, {}, "ReadinessGateTimeout"),
+    ],
+    ids=["Job", "registration", "readiness"],
+)
+def test_a_timeout_that_passed_while_the_operator_was_down_applies_at_its_restart(cluster, machine, script, reason):
+    cluster.machine(**machine)
+    cluster.script("on", "m", **script)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.kill()
+    cluster.run(38)
+    cluster.start()
+    status, took = finish(cluster, claim, "failed")
+    assert (status.reason, took) == (reason, 40)
 
 
 # --- a machine that is already on, or has an old Node object ----------------------------------------------------------
@@ -408,10 +467,24 @@ def test_a_running_machine_is_adopted_after_one_lock_timeout_or_at_once_on_reque
     assert (cluster.commands(), cluster.fresh(claim).committed) == ([], True)
 
 
+def test_a_claim_that_replaces_one_during_adoption_waits_its_own_lock_timeout(cluster):
+    claim = claim_running_machine(cluster)
+    cluster.run(29)
+
+    def replace():
+        cluster.unclaim(claim)
+        cluster.claim_by_hand("mine")
+
+    strike = Strike(cluster, lambda _method, _target, body: b"scale-up" in body, does=replace)
+    cluster.run(12)
+    (new,) = cluster.claims()
+    assert (strike.struck, new.phase, new.committed) == (True, "pending", False)
+
+
 def test_a_running_machine_without_a_readable_lease_is_adopted_a_minute_later(cluster):
     claim = claim_running_machine(cluster)
     refuse(cluster, "GET", ".*/leases/node-m")
-    assert 90 <= finish(cluster, claim, "ready")[1] <= 100
+    assert 90 <= finish(cluster, claim, "ready")[1] <= 97
 
 
 def leave_old_node(cluster):
