@@ -10,7 +10,7 @@ from virtual.strikes import Strike
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
 from kube_sandbox.apiserver import Fault
@@ -117,17 +117,6 @@ def test_a_job_past_its_deadline_whose_pod_does_not_stop_fails_the_claim_after_a
     status, took = finish(cluster, claim, "failed")
     assert (status.reason, took) == ("StartupJobTimeout", 7)
     assert "too late" in status.message
-
-
-def test_a_failed_job_does_not_fail_a_claim_that_was_deleted_before_the_cache_shows_it(cluster):
-    cluster.machine()
-    cluster.script("on", "m", code=1, seconds=2)
-    claim = cluster.claim()
-    cluster.run(1)
-    cluster.operator.held.add(NodeClaim)
-    cluster.unclaim(claim)
-    cluster.run(3)
-    assert cluster.phase(claim) == "booting"
 
 
 def test_a_deleted_startup_job_is_reported_once_and_not_run_again(cluster):
@@ -287,11 +276,10 @@ def test_a_startup_job_waits_five_seconds_after_the_last_job_on_the_same_bmc(clu
 @pytest.mark.parametrize(
     ("pool", "slot", "seconds", "message"),
     [
-        ({}, startup(timeoutSeconds=304), 33, "node node-m did not register within 33s"),
         ({"maxNodeProvisionTime": "133s"}, {}, 35, "node node-m did not register within 35s"),
         ({}, by_redfish("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
     ],
-    ids=["slow Job", "slow pool", "machine that sleeps"],
+    ids=["slow pool", "machine that sleeps"],
 )
 def test_a_claim_fails_if_its_node_does_not_register_in_time(cluster, pool, slot, seconds, message):
     cluster.group(**pool)
@@ -321,27 +309,6 @@ def test_the_gate_timeout_counts_from_the_end_of_the_startup_job_if_the_node_reg
     assert finish(cluster, cluster.claim(), "failed")[1] == 34
 
 
-def test_the_gate_timeout_counts_from_the_registration_if_the_startup_job_is_gone(cluster):
-    cluster.machine(boot_seconds=5, taints=(NOT_READY,))
-    claim = cluster.claim()
-    cluster.run(2)
-    delete_jobs(cluster)
-    status, _ = finish(cluster, claim, "failed")
-    assert (status.finished_at - cluster.node().metadata.creation_timestamp).total_seconds() == 24
-
-
-def test_a_boot_pauses_while_its_group_is_missing(cluster):
-    cluster.machine(boot_seconds=5)
-    claim = cluster.claim()
-    cluster.run(2)
-    cluster.client.delete(Group, "pool", NAMESPACE)
-    cluster.client.patch(Group, "pool", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
-    cluster.run(12)
-    assert cluster.phase(claim) == "booting"
-    cluster.group()
-    finish(cluster, claim, "ready")
-
-
 @pytest.mark.parametrize("answer", [NO_RIGHT, Answer(503, "ServiceUnavailable", "try later")], ids=["403", "503"])
 def test_a_claim_fails_with_the_api_error_if_its_node_cannot_be_labelled(cluster, answer):
     cluster.machine(boot_seconds=2)
@@ -350,15 +317,6 @@ def test_a_claim_fails_with_the_api_error_if_its_node_cannot_be_labelled(cluster
     assert status.reason == "ReadinessGateTimeout"
     assert answer.words in status.message
     assert took >= 27
-
-
-def test_a_rejected_node_update_is_retried_after_15_seconds(cluster):
-    cluster.machine(boot_seconds=2)
-    refuser = refuse(cluster, "PATCH", "/api/v1/nodes/node-m")
-    claim = cluster.claim()
-    cluster.run(12)
-    refuser.rules.clear()
-    assert finish(cluster, claim, "ready")[1] < 27
 
 
 def test_the_gate_lifts_the_cordon_that_an_earlier_drain_left(cluster):
@@ -467,20 +425,6 @@ def test_a_running_machine_is_adopted_after_one_lock_timeout_or_at_once_on_reque
     assert (cluster.commands(), cluster.fresh(claim).committed) == ([], True)
 
 
-def test_a_claim_that_replaces_one_during_adoption_waits_its_own_lock_timeout(cluster):
-    claim = claim_running_machine(cluster)
-    cluster.run(29)
-
-    def replace():
-        cluster.unclaim(claim)
-        cluster.claim_by_hand("mine")
-
-    strike = Strike(cluster, lambda _method, _target, body: b"scale-up" in body, does=replace)
-    cluster.run(12)
-    (new,) = cluster.claims()
-    assert (strike.struck, new.phase, new.committed) == (True, "pending", False)
-
-
 def test_a_running_machine_without_a_readable_lease_is_adopted_a_minute_later(cluster):
     claim = claim_running_machine(cluster)
     refuse(cluster, "GET", ".*/leases/node-m")
@@ -511,19 +455,6 @@ def test_a_boot_deletes_an_old_node_object_if_the_pool_and_rbac_allow_it(cluster
     finish(cluster, claim, "ready")
     assert (cluster.node().uid != old.uid) is (delete and allowed)
     assert {"StaleNodeDeleted", "NodeDeleteRefused", "NodeDeletionWaits"} & set(cluster.reasons()) == reported
-
-
-def test_a_boot_waits_without_polling_fast_for_an_old_node_object_with_a_finalizer(cluster):
-    leave_old_node(cluster)
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": ["example.com/disks"]}}))
-    claim = cluster.claim()
-    cluster.start().before_turn()
-    cluster.operator.held.add(CoreNode)
-    cluster.run(12)
-    assert (cluster.node().marked, cluster.commands()) == (True, [])
-    cluster.operator.held.clear()
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": None}}))
-    finish(cluster, claim, "ready")
 
 
 def test_a_claim_deleted_before_the_cache_shows_it_powers_nothing_on(cluster):

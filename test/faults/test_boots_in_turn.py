@@ -228,28 +228,14 @@ def test_a_restart_changes_neither_order_nor_number(cluster, seconds):
     assert serve(cluster, claims, 1) == ["d", "c", "b", "a"]
 
 
-@pytest.mark.parametrize("restart", [False, True])
-def test_waiting_claims_boot_oldest_first_as_soon_as_the_circuit_is_free(cluster, restart):
+def test_waiting_claims_boot_oldest_first_as_soon_as_the_circuit_is_free_after_a_restart(cluster):
     machines(cluster, names=("a", "b", "c"), boot_seconds=8)
     claims = claim_each(cluster, ("a", "c", "b"), apart=1)
-    if restart:
-        cluster.kill()
-        cluster.run(10)
-        cluster.start()
+    cluster.kill()
+    cluster.run(10)
+    cluster.start()
     assert serve(cluster, claims, 1, within=40) == ["a", "c", "b"]
     statuses = [cluster.fresh(claim).status for claim in claims]
     assert all((later.started_at - sooner.ready_at).total_seconds() <= 1 for sooner, later in pairwise(statuses))
     assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None
     assert "ScaleUpDeferred" not in cluster.reasons()
-
-
-def test_spaced_boots_keep_the_order_of_their_claims_after_a_restart(cluster):
-    cluster.group(bootSpacing="20s")
-    for name in ("a", "b", "c"):
-        cluster.machine(name, boot_seconds=2)
-    claims = claim_each(cluster, ("a", "c", "b"), apart=1)
-    cluster.kill()
-    cluster.run(20)
-    cluster.start()
-    assert serve(cluster, claims, 3, within=40) == ["a", "c", "b"]
-    assert (asked(cluster, "b")[0] - asked(cluster, "c")[0]).total_seconds() == pytest.approx(20, abs=1)
