@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules
+from homelab_autoscaler.lifecycle.clearing import drain_limit, drain_rules, drain_since
 from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 
 NOT_BEGUN = "not begun"
@@ -53,3 +53,18 @@ def test_the_limit_of_another_claim_is_none_of_this_one(make):
     old = limits(make, "0s", 0)
     newer = make.claim("newer", phase="ready", committed=True, marked=True)
     assert drain_limit(make.scope(newer, slot=old.slot, node=make.node())) is None
+
+
+@pytest.mark.parametrize(
+    ("job", "recorded", "since"), [("j", -10, -10), ("j", 0, 0), ("j", 1, None), ("j", None, -30), ("", None, None)]
+)
+def test_drain_start_comes_from_the_slot_then_from_the_taint_and_is_never_ahead(make, job, recorded, since):
+    ledger = ShutdownLedger(job_name=job, drain_since=None if recorded is None else make.at(recorded))
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: ledger.text()}})
+    taint = {"key": names.TAINT_DRAINING, "effect": "NoSchedule", "timeAdded": make.at(-30).isoformat()}
+    found = drain_since(make.scope(slot=slot, node=make.node(taints=[taint])))
+    assert found == (None if since is None else make.at(since))
+
+
+def test_claim_timeout_equal_to_the_pool_timeout_is_recorded_as_its_own(make):
+    assert drain_limit(limits(make, "5m", None)) == timedelta(minutes=5)

@@ -96,3 +96,39 @@ def test_a_claim_goes_no_sooner_than_its_pace_after_the_one_before_it(make):
     assert held_until(None, 1, make.at(105), SETTINGS, last=make.at(100)) == make.at(120)
     assert held_until(None, 0, make.at(110), SETTINGS, last=make.at(100)) is None
     assert held_until(None, 0, make.at(105), SETTINGS, last=make.at(5000)) is None, "by a clock that was wrong"
+
+
+@pytest.mark.parametrize(
+    ("off_at", "on", "since"),
+    [
+        ([0, 60, 121], 0, None),
+        ([0, 500, 510, 520], 0, 520),
+        ([0, 10, 20, 500], 0, 500),
+        ([0, 0, 0, 0], 3, 0),
+        ([0, 0, 0, 0], 4, None),
+    ],
+)
+def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_at, on, since):
+    found = suspicion(pool(make, off_at, on), SETTINGS)
+    assert (found and (found.since, found.until)) == (None if since is None else (make.at(since), make.at(since + 730)))
+
+
+@pytest.mark.parametrize(
+    ("off_at", "back_at", "expected"),
+    [
+        ([0, 100], [50], (100, 50)),
+        ([0, 100], [0], None),
+        ([0, 100], [5000], (100, 830)),
+        ([0, 0, 0], [50], None),
+        ([0, 0, 0, 0], [50], None),
+        ([0], [], None),
+    ],
+)
+def test_grace_period_starts_when_the_silent_machines_become_a_minority(make, off_at, back_at, expected):
+    found = stragglers(pool(make, off_at) + back(make, *back_at), SETTINGS)
+    assert (found and (found.since, found.until)) == (expected and tuple(map(make.at, expected)))
+
+
+@pytest.mark.parametrize(("now", "until"), [(100, 110), (111, None)])
+def test_pace_applies_from_the_second_in_which_the_previous_claim_ended(make, now, until):
+    assert held_until(None, 0, make.at(now), SETTINGS, last=make.at(100)) == (until and make.at(until))

@@ -151,3 +151,64 @@ def test_an_abandon_that_names_nobody_is_told(scope_with, make, text, heard):
     assert (found is None) is heard
     if found is not None:
         assert scope.slot.uid in found.message
+
+
+def rebuilt(scope_with, settings, number, *jobs):
+    marks = {names.ANNOTATION_SHUTDOWN_SEQ: str(number)}
+    (found,) = mends(scope_with(marks, jobs=jobs), settings)
+    return ShutdownLedger.parse(found.value)
+
+
+def test_rebuilt_ledger_counts_recent_jobs_and_the_attempts_without_a_claim(scope_with, shutdown, settings, make):
+    jobs = [
+        shutdown(5, 1),
+        shutdown(4, 0, end="Failed"),
+        shutdown(3, -20, owner="uid-worker-01", end="Failed"),
+        shutdown(2, -3600, owner="uid-worker-01", end="Failed"),
+        shutdown(1, -3601, owner="uid-worker-01", end="Failed"),
+    ]
+    assert rebuilt(scope_with, settings, 5, *jobs) == ShutdownLedger(
+        releases=(make.at(-20), make.at(0)),
+        attempts=3,
+        last_attempt_at=make.at(-20),
+        counted_job="worker-01-shutdown-3",
+        job_name="worker-01-shutdown-5",
+        asker="uid-c",
+        open=True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("number", "end", "ended"),
+    [(3, "Complete", -50), (3, "Failed", -50), (3, None, None), (4, "Complete", 0), (4, None, None)],
+)
+def test_rebuilt_ledger_ends_with_its_last_job_or_now_if_a_later_job_is_gone(
+    scope_with, settings, make, number, end, ended
+):
+    job = make.job("shutdown", end, name="worker-01-shutdown-3", created=-100, ended=-50)
+    assert rebuilt(scope_with, settings, number, job).ended_at == (None if ended is None else make.at(ended))
+
+
+def test_rebuilt_ledger_of_a_first_shutdown_without_a_job_ends_now(scope_with, settings, make):
+    assert rebuilt(scope_with, settings, 1) == ShutdownLedger(ended_at=make.now)
+
+
+@pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0)])
+def test_sequence_numbers_end_below_one_hundred_million(scope_with, shutdown, settings, text, number):
+    marks = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
+    assert sequence(scope_with(marks).slot) == number
+    found = mends(scope_with(marks, jobs=[shutdown(text)]), settings)
+    assert values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQ: "0"})
+
+
+@pytest.mark.parametrize(("text", "quoted"), [(None, "is missing:"), ("oops", 'says "oops":')])
+def test_repair_message_quotes_the_old_value(scope_with, shutdown, settings, text, quoted):
+    marks = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_LEDGER], text) if text else {}
+    found = mends(scope_with(marks, jobs=[shutdown(1)]), settings)
+    assert [quoted in mend.text for mend in found] == [True, True]
+
+
+def test_unknown_uid_in_the_abandon_annotation_of_a_claim_is_reported(scope_with, make):
+    found = unheard(scope_with({}, make.claim("c", annotations={names.ANNOTATION_ABANDON: "yes"})))
+    assert (found.type, found.status, found.reason) == ("AnnotationUnreadable", "True", "AbandonNamesNobody")
+    assert "write uid-c" in found.message

@@ -1,3 +1,5 @@
+import json
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -84,3 +86,72 @@ def test_instants_ahead_of_now_hold_nothing_up(make):
     assert ledger.flapping_until(make.now, SETTINGS) is None
     assert ledger.opened(make.now, HOUR, "job", "uid").releases == (make.now,)
     assert next_attempt(3, future, make.now, SETTINGS) == 1
+
+
+def test_every_field_is_stored_under_its_name_and_empty_fields_are_left_out():
+    stored = {
+        "releases": ["2026-03-04T09:00:00Z"],
+        "jobName": "j",
+        "asker": "uid-c",
+        "open": True,
+        "endedAt": "2026-03-04T09:00:01Z",
+        "lost": "JobVanished",
+        "idle": True,
+        "nobody": True,
+        "said": "no route",
+        "attempts": 2,
+        "lastAttemptAt": "2026-03-04T09:00:02Z",
+        "countedJob": "i",
+        "drainSince": "2026-03-04T09:00:03Z",
+        "drainLimit": "30s",
+        "leftSince": "2026-03-04T09:00:04Z",
+    }
+    assert json.loads(ShutdownLedger.parse(json.dumps(stored)).text()) == stored
+    assert ShutdownLedger.parse("{}") == ShutdownLedger()
+    assert ShutdownLedger().text() == '{"releases":[]}'
+    assert ShutdownLedger(attempts=1).text() == '{"releases":[],"attempts":1}'
+
+
+@pytest.mark.parametrize(("asker", "kept"), [("uid-c", (True, True, "no route")), ("other", (False, False, ""))])
+def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, asker, kept):
+    ledger = ShutdownLedger(asker="uid-c", idle=True, nobody=True, said="no route").opened(make.now, HOUR, "j", asker)
+    assert (ledger.idle, ledger.nobody, ledger.said) == kept
+
+
+@pytest.mark.parametrize("nobody", [False, True])
+def test_job_that_reached_no_machine_is_not_counted_as_a_release(make, nobody):
+    ledger = ShutdownLedger(releases=(make.at(-20), make.at(-10)), open=True).ended(make.now, nobody=nobody)
+    releases = (make.at(-20),) if nobody else (make.at(-20), make.at(-10))
+    assert ledger == ShutdownLedger(releases=releases, ended_at=make.now, nobody=nobody)
+
+
+@pytest.mark.parametrize(("before", "after"), [(0, 0), (1, 0), (3, 2)])
+def test_job_that_never_ran_is_not_counted(make, before, after):
+    releases = (make.at(-20), make.at(-10))
+    ledger = ShutdownLedger(releases=releases, job_name="j", open=True).attempted(make.now, before)
+    left = ShutdownLedger(attempts=after, last_attempt_at=make.now if after else None)
+    assert ledger.unattempted() == replace(left, releases=releases, job_name="j", open=True)
+    assert ledger.never_made("j") == replace(left, releases=(make.at(-20),))
+    assert ledger.never_made("other") == ledger
+    assert ledger.closed() == replace(ledger, open=False)
+
+
+@pytest.mark.parametrize(("job", "counted"), [("j", "earlier"), ("", "")])
+def test_attempts_of_earlier_jobs_stay_counted(job, counted):
+    ledger = ShutdownLedger(attempts=2, job_name=job, counted_job=counted)
+    assert ledger.unattempted() == ledger
+
+
+@pytest.mark.parametrize(("first", "counts"), [(-3599, True), (-3600, False), (-3601, False)])
+def test_release_counts_for_less_than_one_hour(make, first, counts):
+    ledger = ShutdownLedger(releases=(make.at(first), *[make.now] * 4))
+    assert len(ledger.opened(make.now, HOUR, "j", "").releases) == (6 if counts else 5)
+    ledger = replace(ledger, releases=(*ledger.releases, make.now))
+    assert ledger.flapping_until(make.now, SETTINGS) == (make.at(1800) if counts else None)
+    assert ledger.flapping_until(make.at(1801), SETTINGS) is None
+
+
+@pytest.mark.parametrize("attempts", [3, 4])
+def test_pause_after_the_last_attempt_starts_at_once_and_stays_over(make, attempts):
+    assert next_attempt(attempts, make.now, make.now, SETTINGS) == make.at(1800)
+    assert next_attempt(attempts, make.now, make.at(1801), SETTINGS) == 1
