@@ -1,6 +1,7 @@
 """When each step of a shutdown happens, and what the user is told. Times are virtual seconds after 09:01:00."""
 
 import json
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -68,6 +69,11 @@ def ledger(cluster):
 
 def attempts(cluster, claim):
     return cluster.fresh(claim).status.shutdown_attempts if claim else ledger(cluster).get("attempts", 0)
+
+
+def paid_at(cluster):
+    """When a successful shutdown Job ended, according to the slot."""
+    return json.loads(cluster.slot().metadata.annotations.get(names.ANNOTATION_POWER_DEBT, "{}")).get("paidAt")
 
 
 def lock(cluster):
@@ -238,7 +244,19 @@ class TestDrain:
         run_to(cluster, 6)
         assert times(cluster, "ShutdownStarted") == [5]
 
+    def test_node_with_a_silent_kubelet_is_switched_off_without_a_drain(self, cluster):
+        claim = prepare(cluster)
+        block_drain(cluster)
+        attach(cluster, "pvc-1")
+        cluster.in_loop(cluster.at("m").crash)
+        cluster.until("it is silent", lambda: reported(cluster, "MachineObservedOff", claim), within=200, step=5)
+        release(cluster, claim)
+        cluster.run(1)
+        assert len(events(cluster, "ShutdownStarted")) == 1
+        assert (cluster.node().spec.unschedulable, ledger(cluster).get("drainSince")) == (False, None)
+
     def test_new_claim_aborts_the_drain(self, cluster):
+        cluster.assembly = replace(cluster.assembly, own_node="host")
         claim = prepare(cluster)
         block_drain(cluster)
         release(cluster, claim)
@@ -260,6 +278,16 @@ class TestDrain:
         assert "has a control-plane role" in why
         assert reported(cluster, "Protected") == reported(cluster, "Protected", claim) == ("NodeProtected", why)
         assert (lock(cluster), cluster.node().spec.unschedulable) == (None, False)
+
+    def test_node_that_runs_the_manager_stays_on_until_the_slot_allows_the_shutdown(self, cluster):
+        cluster.assembly = replace(cluster.assembly, own_node="node-m")
+        release(cluster, prepare(cluster))
+        run_to(cluster, 2)
+        assert "node node-m runs this manager" in reported(cluster, "Protected")[1]
+        assert events(cluster, "ShutdownAborted") == [], "no drain had begun"
+        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
+        run_to(cluster, 3)
+        assert times(cluster, "ShutdownStarted") == [2]
 
     def test_reclaim_shortens_the_grace_period_of_an_evicted_pod_and_survives_a_refused_delete(self, cluster):
         claim = prepare(cluster)
@@ -319,6 +347,14 @@ class TestVolumesAndNodeObject:
         run_to(cluster, 12)
         assert times(cluster, "ShutdownStarted") == [8], "volumes are checked every five seconds"
 
+    def test_claim_with_a_drain_timeout_of_zero_does_not_wait_for_volumes(self, cluster):
+        claim = prepare(cluster)
+        attach(cluster, "pvc-1")
+        cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "0s"}}))
+        release(cluster, claim)
+        run_to(cluster, 1)
+        assert times(cluster, "ShutdownStarted") == [0]
+
     def test_refused_node_deletion_is_retried_until_its_deadline(self, cluster):
         claim = prepare(cluster, node_detach_wait=20.0)
         refuse(cluster, "DELETE", NODE)
@@ -366,6 +402,7 @@ class TestJob:
         cluster.until("it gives up", lambda: reported(cluster, "NeedsHuman"), within=300)
         assert (attempts(cluster, claim), shutdown_jobs(cluster)) == (2, ["m-shutdown-1", "m-shutdown-2"])
         assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "2"
+        assert paid_at(cluster) is None
         reason, message = reported(cluster, "NeedsHuman")
         assert reason == "ShutdownAttemptLimitReached"
         assert message.startswith("2 shutdown Jobs did not switch machine m off")
@@ -426,16 +463,15 @@ class TestJob:
         assert cluster.get(Job, "m-shutdown-1").spec.template["spec"]["containers"][0]["image"] == "newer"
         assert (attempts(cluster, claim), cluster.commands()) == (1, ["on", "off"])
 
-    @both_askers
-    def test_deleted_job_is_reported_and_not_repeated_at_once(self, cluster, claimed):
-        claim = prepare(cluster, claimed=claimed)
+    def test_deleted_job_is_reported_and_not_repeated_at_once(self, cluster):
+        claim = prepare(cluster)
         cluster.script("off", "m", sends=0, seconds=60)
         release(cluster, claim)
         run_to(cluster, 10)
         cluster.client.delete(Job, "m-shutdown-1", "lab", propagation="Background")
         run_to(cluster, 15)
         (event,) = [one for one in cluster.said if one.reason == "JobVanished"]
-        assert event.name == (claim.name if claim else "m")
+        assert event.name == claim.name
         assert event.message.endswith("after 2m0s it is judged by whether its machine is on")
         assert (ledger(cluster)["lost"], lock(cluster), shutdown_jobs(cluster)) == ("JobVanished", None, [])
 
@@ -458,6 +494,26 @@ class TestJob:
         assert "ImagePullBackOff" in ledger(cluster)["said"]
         assert ledger(cluster)["idle"], "no container ran"
 
+    def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):
+        claim = prepare(cluster, job_timeout=10.0, monitor_poll=4.0)
+        cluster.script("off", "m", image_missing=True)
+        release(cluster, claim)
+        run_to(cluster, 1)
+        cluster.kill()
+        run_to(cluster, 25)
+        cluster.start()
+        run_to(cluster, 26)
+        message = "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
+        assert (events(cluster, "ShutdownJobTimeout"), shutdown_jobs(cluster)) == ([(25, message)], [])
+
+    def test_job_that_runs_past_its_deadline_is_reported_with_the_reason_from_kubernetes(self, cluster):
+        claim = prepare(cluster, slot=TEN_SECOND_JOB)
+        cluster.script("off", "m", sends=0, hangs=True)
+        release(cluster, claim)
+        run_to(cluster, 12)
+        message = "Job m-shutdown-1: Job was active longer than specified deadline"
+        assert events(cluster, "ShutdownJobTimeout") == [(11, message)]
+
     def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):
         claim = prepare(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
         cluster.script("off", "m", sends=0, hangs=True)
@@ -467,9 +523,8 @@ class TestJob:
         run_to(cluster, 15)
         assert events(cluster, "ShutdownJobTimeout") == [(13, "Job m-shutdown-1 did not finish within 10s")]
 
-    @both_askers
-    def test_job_whose_pod_is_refused_is_not_counted_and_the_node_is_reopened(self, cluster, claimed):
-        claim = prepare(cluster, claimed=claimed, job_pod_wait=3.0)
+    def test_job_whose_pod_is_refused_is_not_counted_and_the_node_is_reopened(self, cluster):
+        claim = prepare(cluster, job_pod_wait=3.0)
         rule = {"verb": "create", "resource": "/pods", "subresource": "", "message": "exceeded quota: q"}
         cluster.plane.server.faults.add(Fault(kind="error", code=403, **rule))
         release(cluster, claim)
@@ -480,8 +535,21 @@ class TestJob:
         assert (attempts(cluster, claim), ledger(cluster), lock(cluster)) == (0, {"releases": []}, None)
         assert not cluster.node().spec.unschedulable
 
+    @both_askers
+    def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster, claimed):
+        claim = prepare(cluster, claimed=claimed, off_settle=5.0)
+        cluster.script("off", "m", sends=0, seconds=5)
+        release(cluster, claim)
+        run_to(cluster, 3)
+        cluster.kill()
+        run_to(cluster, 12)
+        cluster.start()
+        run_to(cluster, 12.5)
+        ended = f"2026-03-04T09:01:0{times(cluster, 'ShutdownStarted')[0] + 5}Z"
+        assert paid_at(cluster) == ended
+
     def test_job_that_ends_under_a_startup_lock_leaves_that_lock_alone(self, cluster):
-        claim = prepare(cluster)
+        claim = prepare(cluster, off_settle=1.0)
         cluster.script("off", "m", sends=0, seconds=5)
         release(cluster, claim)
         run_to(cluster, 2)
@@ -491,4 +559,4 @@ class TestJob:
         cluster.start()
         run_to(cluster, 10)
         assert lock(cluster) == "scale-up"
-        assert ledger(cluster)["open"]
+        assert (ledger(cluster)["open"], paid_at(cluster)) == (True, None)

@@ -155,8 +155,8 @@ def test_an_abandon_that_names_nobody_is_told(scope_with, make, text, heard):
 
 def rebuilt(scope_with, settings, number, *jobs):
     marks = {names.ANNOTATION_SHUTDOWN_SEQ: str(number)}
-    (found,) = mends(scope_with(marks, jobs=jobs), settings)
-    return ShutdownLedger.parse(found.value)
+    found = values(mends(scope_with(marks, jobs=jobs), settings))
+    return ShutdownLedger.parse(found[names.ANNOTATION_SHUTDOWN_LEDGER])
 
 
 def test_rebuilt_ledger_counts_recent_jobs_and_the_attempts_without_a_claim(scope_with, shutdown, settings, make):
@@ -180,7 +180,14 @@ def test_rebuilt_ledger_counts_recent_jobs_and_the_attempts_without_a_claim(scop
 
 @pytest.mark.parametrize(
     ("number", "end", "ended"),
-    [(3, "Complete", -50), (3, "Failed", -50), (3, None, None), (4, "Complete", 0), (4, None, None)],
+    [
+        (3, "Complete", -50),
+        (3, "Failed", -50),
+        (3, None, None),
+        (2, "Failed", -50),
+        (4, "Complete", 0),
+        (4, None, None),
+    ],
 )
 def test_rebuilt_ledger_ends_with_its_last_job_or_now_if_a_later_job_is_gone(
     scope_with, settings, make, number, end, ended
@@ -189,11 +196,16 @@ def test_rebuilt_ledger_ends_with_its_last_job_or_now_if_a_later_job_is_gone(
     assert rebuilt(scope_with, settings, number, job).ended_at == (None if ended is None else make.at(ended))
 
 
+def test_rebuilt_ledger_names_the_newest_job_although_its_name_sorts_first(scope_with, shutdown, settings):
+    jobs = shutdown(9, -100, end="Failed"), shutdown(10, -50)
+    assert rebuilt(scope_with, settings, 10, *jobs).job_name == "worker-01-shutdown-10"
+
+
 def test_rebuilt_ledger_of_a_first_shutdown_without_a_job_ends_now(scope_with, settings, make):
     assert rebuilt(scope_with, settings, 1) == ShutdownLedger(ended_at=make.now)
 
 
-@pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0)])
+@pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
 def test_sequence_numbers_end_below_one_hundred_million(scope_with, shutdown, settings, text, number):
     marks = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
     assert sequence(scope_with(marks).slot) == number

@@ -31,6 +31,11 @@ def test_startup_job_that_never_ran_cancels_only_the_open_debt_of_its_claim(make
     assert written(owed.nothing_asked(slot_with(make, debt), "uid-c")) == expected
 
 
+@pytest.mark.parametrize(("debt", "expected"), [(None, {**DEBT, "since": "2026-03-04T09:38:15Z"}), (DEBT, {})])
+def test_debt_is_written_once_for_a_claim(make, debt, expected):
+    assert written(owed.commitment(slot_with(make, debt), "uid-c", make.now)) == expected
+
+
 def test_successful_shutdown_is_added_to_the_existing_debt(make):
     assert written(owed.payment(slot_with(make, DEBT), make.now)) == {**DEBT, "paidAt": "2026-03-04T09:38:15Z"}
 

@@ -151,6 +151,10 @@ def test_release_counts_for_less_than_one_hour(make, first, counts):
     assert ledger.flapping_until(make.at(1801), SETTINGS) is None
 
 
+def test_more_releases_than_the_limit_pause_as_well(make):
+    assert ShutdownLedger(releases=(make.now,) * 7).flapping_until(make.now, SETTINGS) == make.at(1800)
+
+
 @pytest.mark.parametrize("attempts", [3, 4])
 def test_pause_after_the_last_attempt_starts_at_once_and_stays_over(make, attempts):
     assert next_attempt(attempts, make.now, make.now, SETTINGS) == make.at(1800)
