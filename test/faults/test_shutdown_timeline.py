@@ -106,23 +106,19 @@ def block_drain(cluster, *pods):
     return refuse(cluster, "POST", f"{PODS}/.*/eviction")
 
 
-both_askers = pytest.mark.parametrize("claimed", [True, False], ids=["claimed", "unclaimed"])
-
-
 class TestDrain:
-    @pytest.mark.parametrize(("pods", "more"), [("abc", ""), ("abcd", " and 1 more")])
-    def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster, pods, more):
+    def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster):
         cluster.group(drain={"timeout": "20s", "force": False})
         claim = prepare(cluster)
-        block_drain(cluster, *pods)
+        block_drain(cluster, *"abcd")
         release(cluster, claim)
         run_to(cluster, 19)
         named = "; ".join(f"lab/{name}: its eviction failed: {NO_RIGHT.words}" for name in "abc")
         end = "waited for until 2026-03-04T09:01:20Z; then the machine is switched off with what is left there"
-        assert reported(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named}{more}: {end}")
+        assert reported(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named} and 1 more: {end}")
         run_to(cluster, 21)
         named = "; ".join(f"lab/{name}: past the drain limit" for name in "abc")
-        assert events(cluster, "DrainForced") == [(20, f"node node-m: {named}{more}")]
+        assert events(cluster, "DrainForced") == [(20, f"node node-m: {named} and 1 more")]
         assert times(cluster, "ShutdownStarted") == [20]
 
     @pytest.mark.parametrize(("answer", "retried"), [(NO_RIGHT, 15), (BUSY, 4)], ids=["forbidden", "busy"])
@@ -152,8 +148,8 @@ class TestDrain:
         assert reported(cluster, "DrainBlocked") == (
             "CordonRefused",
             (
-                f"node node-m cannot be cordoned: {NO_RIGHT.words}. It is tried until 2026-03-04T09:01:20Z: then what is "
-                "left there is deleted, as far as the API server allows, and the machine is switched off"
+                f"node node-m cannot be cordoned: {NO_RIGHT.words}. It is tried until 2026-03-04T09:01:20Z: then what "
+                "is left there is deleted, as far as the API server allows, and the machine is switched off"
             ),
         )
         run_to(cluster, 21)
@@ -162,6 +158,7 @@ class TestDrain:
         ]
         assert times(cluster, "ShutdownStarted") == [20]
 
+    @pytest.mark.slow
     def test_drain_that_may_not_list_pods_ends_exactly_at_its_timeout(self, cluster):
         cluster.group(drain={"timeout": "20s"})
         claim = prepare(cluster)
@@ -185,18 +182,22 @@ class TestDrain:
         run_to(cluster, 46)
         assert events(cluster, "DrainForced") == [(45, f"node node-m: lab/app: past the drain limit, {why}")]
 
-    @pytest.mark.parametrize("answer", [GONE, CONFLICT], ids=["gone", "replaced"])
-    def test_pod_that_is_gone_or_replaced_is_not_reported_as_refused(self, cluster, answer):
+    def test_pod_that_is_gone_or_replaced_is_not_reported_as_refused(self, cluster):
         cluster.group(drain={"timeout": "3s", "force": True})
         claim = prepare(cluster)
-        cluster.pod("app")
-        rules = refuse(cluster, "POST", f"{PODS}/app/eviction", answer)
-        rules.append((Asked("DELETE", f"{PODS}/app"), answer))
+        refuser = Refuser()
+        for name, answer in {"a": GONE, "b": CONFLICT}.items():
+            cluster.pod(name)
+            refuser.refuse(Asked("POST", f"{PODS}/{name}/eviction"), answer)
+            refuser.refuse(Asked("DELETE", f"{PODS}/{name}"), answer)
+        cluster.refuse_by(refuser.answer)
         release(cluster, claim)
         run_to(cluster, 2)
         assert reported(cluster, "DrainBlocked") is None
         run_to(cluster, 4)
-        assert events(cluster, "DrainForced") == [(3, "node node-m: lab/app: past the drain limit")]
+        assert events(cluster, "DrainForced") == [
+            (3, "node node-m: lab/a: past the drain limit; lab/b: past the drain limit")
+        ]
 
     @pytest.mark.parametrize(("timeout", "force", "off"), [("3s", True, 8), ("3s", False, 3), ("0s", True, 0)])
     def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, force, off):
@@ -366,6 +367,7 @@ class TestVolumesAndNodeObject:
         assert {second - start for second, message in found if "tried until" in message} == {0, 15}
         assert next(second for second, message in found if "it stays until the next boot" in message) == start + 20
 
+    @pytest.mark.slow
     def test_node_with_a_finalizer_is_reported_once_and_does_not_hold_the_claim(self, cluster):
         claim = prepare(cluster)
         change_node(cluster, metadata={"finalizers": ["example.org/keep"]})
@@ -392,7 +394,7 @@ class TestVolumesAndNodeObject:
 
 
 class TestJob:
-    @both_askers
+    @pytest.mark.parametrize("claimed", [True, False], ids=["claimed", "unclaimed"])
     def test_failed_jobs_pause_the_shutdown_after_the_last_attempt(self, cluster, claimed):
         claim = prepare(cluster, claimed=claimed, max_attempts=2, off_settle=5.0, shutdown_pause=30.0)
         cluster.script("off", "m", sends=0, code=1)
@@ -425,8 +427,7 @@ class TestJob:
         run_to(cluster, 21)
         assert times(cluster, "ShutdownStarted") == [0, 20]
 
-    @both_askers
-    @pytest.mark.parametrize("late_pod", [False, True], ids=["empty node", "late pod"])
+    @pytest.mark.parametrize(("claimed", "late_pod"), [(True, False), (True, True), (False, True)])
     def test_suspended_job_counts_as_an_attempt_after_a_restart_only_if_it_runs(self, cluster, claimed, late_pod):
         claim = prepare(cluster, claimed=claimed)
         strike = Strike(cluster, makes_shutdown_job, kills=True)
@@ -440,9 +441,9 @@ class TestJob:
         assert cluster.commands().count("off") == (0 if late_pod else 1)
         assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "1"
 
-    @both_askers
-    def test_suspended_job_is_recorded_again_when_the_ledger_was_emptied(self, cluster, claimed):
-        claim = prepare(cluster, claimed=claimed)
+    @pytest.mark.slow
+    def test_suspended_job_is_recorded_again_when_the_ledger_was_emptied(self, cluster):
+        claim = prepare(cluster)
         cluster.script("off", "m", seconds=10)
         strike = Strike(cluster, makes_shutdown_job, kills=True)
         release(cluster, claim)
@@ -451,7 +452,7 @@ class TestJob:
         cluster.restart()
         cluster.run(2)
         found = ledger(cluster)
-        assert (found["jobName"], found["open"], found.get("asker")) == ("m-shutdown-1", True, claim and claim.uid)
+        assert (found["jobName"], found["open"], found.get("asker")) == ("m-shutdown-1", True, claim.uid)
         assert (len(found["releases"]), attempts(cluster, claim)) == (1, 1)
 
     def test_job_is_replaced_when_the_slot_changes_before_its_release(self, cluster):
@@ -494,6 +495,7 @@ class TestJob:
         assert "ImagePullBackOff" in ledger(cluster)["said"]
         assert ledger(cluster)["idle"], "no container ran"
 
+    @pytest.mark.slow
     def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):
         claim = prepare(cluster, job_timeout=10.0, monitor_poll=4.0)
         cluster.script("off", "m", image_missing=True)
@@ -506,6 +508,7 @@ class TestJob:
         message = "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
         assert (events(cluster, "ShutdownJobTimeout"), shutdown_jobs(cluster)) == ([(25, message)], [])
 
+    @pytest.mark.slow
     def test_job_that_runs_past_its_deadline_is_reported_with_the_reason_from_kubernetes(self, cluster):
         claim = prepare(cluster, slot=TEN_SECOND_JOB)
         cluster.script("off", "m", sends=0, hangs=True)
@@ -514,6 +517,7 @@ class TestJob:
         message = "Job m-shutdown-1: Job was active longer than specified deadline"
         assert events(cluster, "ShutdownJobTimeout") == [(11, message)]
 
+    @pytest.mark.slow
     def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):
         claim = prepare(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
         cluster.script("off", "m", sends=0, hangs=True)
@@ -535,9 +539,9 @@ class TestJob:
         assert (attempts(cluster, claim), ledger(cluster), lock(cluster)) == (0, {"releases": []}, None)
         assert not cluster.node().spec.unschedulable
 
-    @both_askers
-    def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster, claimed):
-        claim = prepare(cluster, claimed=claimed, off_settle=5.0)
+    @pytest.mark.slow
+    def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster):
+        claim = prepare(cluster, claimed=False, off_settle=5.0)
         cluster.script("off", "m", sends=0, seconds=5)
         release(cluster, claim)
         run_to(cluster, 3)

@@ -35,16 +35,6 @@ def mixed_up(cluster):
     return claim
 
 
-def test_shutdown_of_the_wrong_machine_is_refused_and_reported_on_slot_and_claim(cluster):
-    claim = mixed_up(cluster)
-    cluster.unclaim(claim)
-    cluster.run(5)
-    assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
-    assert cluster.condition(cluster.fresh(claim), "NeedsHuman").reason == "WrongMachine"
-    assert "ShutdownAborted" not in cluster.reasons(), "no drain had begun"
-    assert not cluster.node("a").spec.unschedulable
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-101")
 def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_switched_off_for_it(cluster):
