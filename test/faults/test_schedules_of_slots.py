@@ -5,11 +5,13 @@ from datetime import timedelta
 from itertools import pairwise
 
 import pytest
-from virtual.cluster import Cluster, at_once
+from virtual.cluster import START, Cluster, at_once
 from virtual.strikes import Strike
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.rush import FEW
@@ -695,7 +697,6 @@ def test_no_schedule_switches_a_protected_machine_off(serving):
     assert (cluster.commands(), cluster.power()) == (["on"], "up")
 
 
-@pytest.mark.slow
 def test_of_many_windows_that_open_at_once_all_claims_come_first_and_nobody_else_waits(cluster):
     many = [f"w{number}" for number in range(FEW + 3)]
     for name in many:
@@ -711,3 +712,183 @@ def test_of_many_windows_that_open_at_once_all_claims_come_first_and_nobody_else
     cluster.until("all boot", lambda: len(cluster.jobs()) == len(many) + 1, within=3)
     assert {phase(cluster, name) for name in many} == {"Active"}
     assert all(cluster.sm(name).status.last_scheduled_time for name in many)
+
+
+# --- short windows with a machine that boots in five seconds ------------------------------------------------------
+
+
+def open_short_window(cluster, **spec):
+    cluster.machine(boot_seconds=5, provider_id="lab://m")
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]}, **spec)
+    cluster.run(1)
+
+
+def wait_until_ready(cluster):
+    cluster.until("ready", lambda: told(cluster, "Ready")[0] == "True", within=30)
+
+
+def references(cluster):
+    status = cluster.sm().status
+    return status.claim_ref and status.claim_ref.name, status.node_ref and status.node_ref.name, status.provider_id
+
+
+@pytest.mark.requirement("SCHEDULE-8", "SCHEDULE-38")
+def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(cluster):
+    cluster.group(maxNodeProvisionTime="2h")
+    open_short_window(cluster, gracefulShutdownTimeout="10s")
+    (claim,) = live(cluster)
+    assert claim.spec.max_node_provision_time == timedelta(hours=2)
+    assert (told(cluster, "MachineReady"), references(cluster)) == (
+        ("False", "MachineNotReady"),
+        (claim.name, None, ""),
+    )
+    wait_until_ready(cluster)
+    assert references(cluster) == (claim.name, "node-m", "lab://m")
+    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    cluster.until("not ready", lambda: told(cluster, "MachineReady") == ("False", "NodeNotReady"), within=15)
+    assert references(cluster) == (claim.name, "node-m", "lab://m")
+    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=True))
+    cluster.clock_at("09:01")
+    assert cluster.until("released", lambda: not live(cluster)) == 10
+    assert (phase(cluster), told(cluster, "MachineReady")) == ("ShuttingDown", ("False", "NoMachine"))
+    assert references(cluster) == (None, None, "")
+    assert "has ended: the machine is drained" in cluster.sm().status.message
+    cluster.until("inactive", lambda: phase(cluster) == "Inactive", step=5)
+    assert (told(cluster, "MachineReady"), cluster.commands()) == (("False", "NoMachine"), ["on", "off"])
+
+
+def test_booting_machine_gets_no_grace_period(cluster):
+    open_short_window(cluster)
+    cluster.schedule(schedule={"enabled": False})
+    cluster.run(1)
+    assert not live(cluster)
+
+
+@pytest.mark.requirement("SCHEDULE-24")
+@pytest.mark.parametrize("seen", ["at once", "after the claim is gone"])
+@pytest.mark.parametrize(
+    ("ready", "reason", "skipped"),
+    [(False, "DeletedByHand", True), (False, "NodeDeleted", False), (True, "NodeDeleted", True)],
+)
+def test_window_is_skipped_when_a_user_ends_the_claim_or_the_autoscaler_removes_a_ready_node(
+    cluster, ready, reason, skipped, seen
+):
+    cluster.machine(boot_seconds=5)
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.run(1)
+    if ready:
+        wait_until_ready(cluster)
+    (claim,) = live(cluster)
+    if seen != "at once":
+        cluster.refuse_by(lambda _, target: (503, b"{}") if "/scheduledmachines/hours/status" in target else None)
+    cluster.unclaim(claim, reason)
+    if seen != "at once":
+        cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
+        cluster.refuse_by(lambda *_: None)
+        cluster.restart()
+    cluster.run(1)
+    assert cluster.sm().status.skip_until == (START + timedelta(hours=1) if skipped else None)
+
+
+@pytest.mark.parametrize(("call", "skipped"), [("Schedule", True), ("Manual", True), ("IncreaseSize", False)])
+def test_claim_that_left_no_record_counts_as_ended_by_a_user_unless_the_autoscaler_made_it(cluster, call, skipped):
+    open_short_window(cluster, mode="OnDemand")
+    status = {"status": {"claimRef": {"name": "gone", "uid": "gone", "call": call}}}
+    cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch(status), subresource="status")
+    cluster.restart()
+    cluster.run(1)
+    assert told(cluster) == (("False", "EndedByHand") if skipped else ("True", "WaitingForClaims"))
+
+
+@pytest.mark.requirement("SCHEDULE-13")
+def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
+    cluster.machine("other")
+    manual = cluster.claim("other", call=Call.MANUAL)
+    cluster.schedule("other", "other", schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
+    open_short_window(cluster)
+    assert (len(live(cluster)), cluster.sm("other").status.last_scheduled_time) == (2, None)
+    for name in ("hours", "other"):
+        cluster.client.delete(ScheduledMachine, name, "lab")
+    cluster.run(1)
+    assert [claim.uid for claim in live(cluster)] == [manual.uid]
+    assert (cluster.sm(), cluster.sm("other")) == (None, None)
+
+
+@pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-22")
+def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster):
+    open_short_window(cluster, mode="OnDemand", gracefulShutdownTimeout="0s")
+    claim = cluster.ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    cluster.schedule(schedule={"enabled": False})
+    cluster.run(2)
+    assert (phase(cluster), cluster.phase(claim)) == ("Disabled", "ready")
+    cluster.schedule(killSwitch=True)
+    cluster.run(1)
+    assert not live(cluster)
+
+
+@pytest.mark.requirement("SCHEDULE-25")
+def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
+    open_short_window(cluster, mode="OnDemand")
+    cluster.ready()
+    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False)):
+        cluster.schedule(mode=mode)
+        cluster.run(1)
+        assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
+
+
+def test_schedule_claims_a_running_machine_and_releases_it_when_disabled(cluster):
+    cluster.machine(on=True, boot_seconds=5)
+    cluster.run(10)
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
+    cluster.run(1)
+    (claim,) = live(cluster)
+    assert references(cluster)[:2] == (claim.name, "node-m")
+    cluster.schedule(schedule={"enabled": False})
+    cluster.run(1)
+    assert (live(cluster), cluster.get(NodeReclaim, "m")) == ([], None)
+
+
+def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
+    open_short_window(cluster, gracefulShutdownTimeout="0s", killIfCommands=["steam"])
+    cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=120, step=5)
+    assert cluster.get(NodeReclaim, "m") is None
+
+
+@pytest.mark.requirement("SCHEDULE-19")
+def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(cluster):
+    now = cluster.time.now()
+    cases = [
+        ({"attempt": 0}, "09:00:11"),
+        ({"attempt": 1}, "09:00:11"),
+        ({"attempt": 2}, "09:00:21"),
+        ({"attempt": 5}, "09:02:41"),
+        ({"attempt": 6}, "09:05:01"),
+        ({"finishedAt": format_time(now - timedelta(seconds=10))}, None),
+        ({"finishedAt": format_time(now - timedelta(seconds=11))}, None),
+        ({"finishedAt": format_time(now + timedelta(seconds=291))}, None),  # written by a wrong clock
+        ({"call": "Manual"}, None),
+        ({"reason": "EmergencyReclaim"}, None),
+    ]
+    failed = {"name": "c", "phase": "failed", "call": "Schedule", "attempt": 1, "finishedAt": format_time(now)}
+    for number, (last, _) in enumerate(cases):
+        name = cluster.machine(f"m{number}")
+        status = MergePatch({"status": {"lastClaim": {**failed, **last}}})
+        cluster.client.patch(Node, name, "lab", status, subresource="status")
+        cluster.schedule(name, name, schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.run(0)
+    for number, (last, retry) in enumerate(cases):
+        status = cluster.sm(f"m{number}").status
+        assert (status.claim_ref is None) is (retry is not None), last
+        assert retry is None or f"the next one follows at 2026-03-04T{retry}Z" in status.message, last
+
+
+def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
+    Strike(
+        cluster,
+        lambda method, target, _: method == "POST" and "/nodeclaims" in target,
+        before=True,
+        does=lambda: cluster.claim(call=Call.MANUAL),
+    )
+    open_short_window(cluster)
+    assert (phase(cluster), [claim.spec.call for claim in live(cluster)]) == ("Active", [Call.MANUAL])
+    assert any("Pending: slot" in entry.message for entry in cluster.said)

@@ -47,3 +47,8 @@ def test_a_machine_that_was_made_before_is_kept_in_mind_and_holds_its_schedule()
     outcome = backend.end(machine, seen, ENDING, NOW)
     assert not outcome.done
     assert outcome.reason is MachineReason.BACKEND_NOT_INSTALLED
+
+
+def test_missing_component_never_completes_a_creation():
+    backend, machine, seen = looked()
+    assert not backend.create(machine, seen, NOW).done

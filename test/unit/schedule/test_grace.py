@@ -98,3 +98,26 @@ def test_what_was_said_for_once_moves_the_end():
 
 def test_a_schedule_that_cannot_be_read_keeps_nobody_away():
     assert skipped(machine({**HOURS, "timezone": "Nowhere"}), at("10:00"), at("10:01")) is None
+
+
+def test_skip_is_over_after_the_window_has_closed():
+    assert skipped(machine(), at("10:00"), at("17:01")) is None
+
+
+@pytest.mark.parametrize(
+    ("zone", "recorded", "now", "begins"),
+    [
+        ("Nowhere", at("17:00"), at("17:02"), at("17:00")),
+        ("Nowhere", at("17:00:00.5"), at("17:00:00.5"), at("17:00:00.5")),
+        ("UTC", at("17:00:00.5"), at("17:00:00.5"), at("17:00:00.5")),
+        ("UTC", at("08:58"), at("09:00"), at("09:00")),
+        ("UTC", at("16:58"), at("17:01"), at("16:58")),
+    ],
+)
+def test_recorded_start_counts_until_a_window_opens(zone, recorded, now, begins):
+    assert given(machine({**HOURS, "timezone": zone}, shutdownStartedAt=recorded), now).started_at == begins
+
+
+@pytest.mark.parametrize("now", ["16:58", "17:06"])
+def test_expected_window_end_is_ignored_outside_its_grace_period(now):
+    assert given(machine(nextCleanup=at("17:00")), at(now)).started_at == at(now)

@@ -149,6 +149,7 @@ UNREADABLE = {
     "no text": (scheduled(daysOfWeek=[""], hoursOfDay=["9"]), "daysOfWeek[0]", "", "like mon-fri"),
     "an open range": (scheduled(daysOfWeek=["mon-"], hoursOfDay=["9"]), "daysOfWeek[0]", "mon-", "like mon-fri"),
     "hour 24": (scheduled(daysOfWeek=["mon"], hoursOfDay=["9,24"]), "hoursOfDay[0]", "24", "from 0 to 23"),
+    "hour 25": (scheduled(daysOfWeek=["mon"], hoursOfDay=["25"]), "hoursOfDay[0]", "25", "from 0 to 23"),
     "a negative hour": (scheduled(daysOfWeek=["mon"], hoursOfDay=["-1"]), "hoursOfDay[0]", "-1", "from 0 to 23"),
     "minutes": (scheduled(daysOfWeek=["mon"], hoursOfDay=["9:30-17"]), "hoursOfDay[0]", "9:30-17", "schedule.windows"),
     "other digits": (scheduled(daysOfWeek=["mon"], hoursOfDay=["٩"]), "hoursOfDay[0]", "٩", "from 0 to 23"),
@@ -466,3 +467,50 @@ def test_any_text_is_read_or_told(fields):
     assert all(fault.text.isprintable() and fault.fix in fault.text for fault in told)
     with pytest.raises(ValueError, match=r"spec\.schedule"):
         read(said.schedule)
+
+
+@pytest.mark.parametrize(
+    ("build", "limit", "text"),
+    [
+        (lambda count: scheduled(windows=[{"from": "08:00", "to": "09:00"}] * count), 64, '"65 windows" are too many'),
+        (lambda count: scheduled(daysOfWeek=["mon"], hoursOfDay=["9,9"] + ["9"] * (count - 2)), 256, '"257 values"'),
+        (lambda count: tainted({"key": "a" * count + "/b"}), 253, "is not the key of a taint"),
+        (lambda count: labelled(rack="a" * count), 63, "is not the value of a label"),
+        (lambda count: spec(killIfCommands=["a" * count]), 256, "is too long"),
+        (lambda count: spec(killIfCommands=["comm:" + "a" * count]), 15, "is longer than the 15 bytes"),
+    ],
+    ids=["windows", "hours", "key prefix", "label value", "pattern", "process name"],
+)
+def test_value_is_accepted_at_its_limit_and_rejected_above_it(build, limit, text):
+    assert faults(build(limit - 1)) == faults(build(limit)) == []
+    (fault,) = faults(build(limit + 1))
+    assert text in fault.text
+
+
+@pytest.mark.parametrize(
+    ("day", "text"),
+    [
+        ("mon,", '"mon," has nothing between two commas or at an end'),
+        ("", "an empty value is neither a day nor a range of days"),
+        ("mon-tue-wed", '"mon-tue-wed" is neither a day nor a range of days: write mon, tue,'),
+        ("x" * 80, f'"{"x" * 80}" is neither'),
+        ("x" * 81, f'"{"x" * 79}…" is neither'),
+    ],
+)
+def test_invalid_day_is_quoted_with_its_problem(day, text):
+    (fault,) = faults(scheduled(daysOfWeek=[day], hoursOfDay=["9"]))
+    assert fault.text.startswith(text)
+
+
+@pytest.mark.parametrize(("name", "meant"), [("Rome", "Rome"), ("Pariz", "Paris"), ("Europe/Berln", "Berlin")])
+def test_misspelled_time_zone_gets_a_suggestion(name, meant):
+    (fault,) = faults(scheduled(enabled=False, timezone=name))
+    assert fault.fix == f'write "Europe/{meant}"'
+
+
+def test_pattern_warning_covers_one_character_but_not_an_empty_pattern():
+    assert [len(warnings(spec(killIfCommands=[pattern]))) for pattern in ("argv:", "argv:x")] == [0, 1]
+
+
+def test_exception_may_end_on_its_first_day():
+    assert faults(closed("2026-12-24", "2026-12-24")) == []

@@ -87,3 +87,10 @@ def test_every_row_has_a_title_an_action_and_known_phases_and_inputs():
         assert entry.runs, entry
         assert set(entry.phases) <= set(MachinePhase), entry
         assert entry.when.keys() <= {*NAMES, "open", "due"}, entry
+
+
+def test_facts_default_to_an_enabled_schedule_without_obstacles():
+    assert row(Facts()).step is Step.REST
+    assert row(Facts(in_window=True)).step is Step.CREATE
+    assert row(Facts(in_window=True, held=True)).step is Step.HOLD
+    assert row(Facts(in_window=True, child=True)).step is Step.SERVE

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduledMachineStatus
 from homelab_autoscaler.schedule.of_slot import SlotHours, followed
 from homelab_autoscaler.schedule.reading import Readings
 
@@ -80,3 +80,16 @@ def test_of_several_the_oldest_counts_that_stays():
     assert followed([gone]) is None
     twins = [office(name="y"), office(name="x")]
     assert followed(twins).name == "x"
+
+
+@pytest.mark.parametrize(("skip_seconds", "due"), [(None, True), (-1, True), (0, True), (1, False)])
+def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(hours, skip_seconds, due):
+    until = None if skip_seconds is None else TEN + timedelta(seconds=skip_seconds)
+    machine = office().model_copy(update={"status": ScheduledMachineStatus(skip_until=until)})
+    assert (hours.due([machine], TEN), hours.due([machine], NIGHT), hours.due([], TEN)) == (due, False, False)
+
+
+def test_disabled_schedule_has_no_next_opening(hours):
+    disabled = [office({"enabled": False})]
+    assert (hours.closed(disabled, NIGHT).until, hours.changes_at(disabled, NIGHT)) == (None, None)
+    assert hours.told(disabled, TEN) == 'schedule "office" is switched off'

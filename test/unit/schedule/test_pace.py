@@ -41,3 +41,11 @@ def test_a_turn_for_which_nobody_comes_is_given_up():
         pace.turn(name, NINE)
     assert pace.turn("b", after(91)) == after(91), "its own turn was a minute ago: it asks anew"
     assert pace._turns.keys() == {"c"}
+
+
+def test_unused_turn_is_kept_for_one_minute():
+    for seconds, turn in ((90, 90), (91, 120)):
+        pace = Pace(30)
+        for name in "abcd":
+            pace.turn(name, NINE)
+        assert pace.turn("b", after(seconds)) == after(turn)

@@ -103,3 +103,11 @@ def test_no_more_is_kept_than_there_is_room_for(monkeypatch):
             NOON,
         )
     assert list(kept._kept) == ["b", "c"]
+
+
+def test_reading_changes_at_local_midnight_between_two_exceptions():
+    days_off = [{"from": "2026-03-04", "reason": "first"}, {"from": "2026-03-05", "reason": "second"}]
+    always = machine({"windows": [{"from": "00:00", "to": "24:00"}], "timezone": "Asia/Tokyo", "exceptions": days_off})
+    kept, midnight = Readings(), datetime(2026, 3, 4, 15, tzinfo=UTC)
+    assert kept.of(always, NOON).until == midnight
+    assert kept.of(always, midnight).exception.reason == "second"

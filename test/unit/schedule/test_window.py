@@ -179,3 +179,9 @@ def test_an_override_that_ends_in_the_same_state_changes_nothing():
 
 def test_an_override_without_an_end_in_sight_has_no_change():
     assert next_change(calendar(**OFFICE), at("2026-03-02 12:00"), Override(at("2099-01-01"), open=True)) is None
+
+
+def test_changes_are_found_up_to_400_days_ahead():
+    now = at("2026-01-01")
+    assert next_change(calendar(), now, Override(at("2027-02-05"), open=True)) == Change(at("2027-02-05"), opens=False)
+    assert next_change(calendar(), now, Override(at("2027-02-05 00:00:01"), open=True)) is None
