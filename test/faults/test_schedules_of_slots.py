@@ -568,6 +568,7 @@ def test_a_slot_may_come_after_its_schedule_and_go_before_it(cluster):
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(5)
     assert told(cluster, "MachineReady") == ("False", "SlotNotFound")
+    assert '"m" is no slot in namespace "lab": create it' in cluster.sm().status.message
     cluster.machine()
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
     cluster.client.delete(Node, "m", "lab")
@@ -757,8 +758,11 @@ def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(clust
     assert (told(cluster, "MachineReady"), cluster.commands()) == (("False", "NoMachine"), ["on", "off"])
 
 
-def test_booting_machine_gets_no_grace_period(cluster):
+def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster):
+    cluster.client.create_json(CoreNode, {"metadata": {"name": "node-m"}, "spec": {"providerID": "lab://m"}}, None)
     open_short_window(cluster)
+    (claim,) = live(cluster)
+    assert references(cluster) == (claim.name, None, "")
     cluster.schedule(schedule={"enabled": False})
     cluster.run(1)
     assert not live(cluster)
@@ -830,16 +834,22 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
 def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
     open_short_window(cluster, mode="OnDemand")
     cluster.ready()
-    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False)):
+    for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
         cluster.schedule(mode=mode)
         cluster.run(1)
         assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
+    cluster.client.delete(ScheduledMachine, "hours", "lab")
+    cluster.run(1)
+    assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
 
 
-def test_schedule_claims_a_running_machine_and_releases_it_when_disabled(cluster):
-    cluster.machine(on=True, boot_seconds=5)
+def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_disabled(cluster):
+    cluster.machine(on=True, boot_seconds=5, slot={"paused": True})
     cluster.run(10)
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
+    cluster.run(1)
+    assert (live(cluster), told(cluster, "MachineReady")) == ([], ("False", "SlotPaused"))
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False}}))
     cluster.run(1)
     (claim,) = live(cluster)
     assert references(cluster)[:2] == (claim.name, "node-m")
