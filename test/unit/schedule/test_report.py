@@ -158,6 +158,16 @@ STATES = {
             "homelab-autoscaler return sm/m --namespace lab"
         ),
     ),
+    "disabled by a reclaim that is not recorded yet": (
+        {"schedule": DISABLED, "metadata": BY_RECLAIM},
+        *("Disabled ScheduleDisabled", "False EmergencyReclaimDisabledSchedule", "False ScheduleDisabled"),
+        "the schedule is switched off: set spec.schedule.enabled to true to follow it",
+    ),
+    "day off": (
+        {"schedule": {"exceptions": [{"from": "2026-03-04"}]}},
+        *("Inactive ScheduleInactive", "False ExceptionDay", "False ScheduleInactive"),
+        f"no machine is asked for: {OPENS}, after a day off",
+    ),
     "kill switch": (
         {"spec": KILLED},
         *("Terminated KillSwitchActivated", "False KillSwitch", "False KillSwitchActivated"),
