@@ -185,3 +185,12 @@ def test_changes_are_found_up_to_400_days_ahead():
     now = at("2026-01-01")
     assert next_change(calendar(), now, Override(at("2027-02-05"), open=True)) == Change(at("2027-02-05"), opens=False)
     assert next_change(calendar(), now, Override(at("2027-02-05 00:00:01"), open=True)) is None
+
+
+def test_expired_override_has_no_effect():
+    assert active(calendar(**OFFICE), at("2026-03-02 12:00"), Override(at("2026-03-02 11:00"), open=False))
+
+
+def test_gap_of_one_minute_after_midnight_closes_the_window():
+    gap = calendar(windows=[{"from": "00:01", "to": "24:00"}])
+    assert changes(gap, "2026-03-02 12:00", 2) == ["Tue 03 Mar 00:00 closes", "Tue 03 Mar 00:01 opens"]
