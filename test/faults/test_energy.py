@@ -196,3 +196,36 @@ def test_a_running_machine_counts_from_its_first_sight(cluster):
     assert seconds(cluster) == pytest.approx((300, 0, 0), abs=2)
     so_far = of_claim(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
     assert (so_far.kwh * 3.6e6, so_far.cost) == (pytest.approx(30_000, rel=0.02), None)
+
+
+@pytest.mark.parametrize(("away", "group_age", "recorded"), [(119, 0, 0), (120, 0, 1), (200, 119, 0), (200, 120, 1)])
+def test_operator_downtime_is_recorded_from_two_minutes_of_the_life_of_a_pool(cluster, away, group_age, recorded):
+    cluster.kill()
+    cluster.run(0.5)
+    left = cluster.time.now()
+    cluster.run(away - group_age)
+    if group_age:
+        cluster.group("new")
+        cluster.run(group_age)
+    cluster.start(vacant_since=left)
+    cluster.run(1)
+    absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
+    assert [(entry.until - entry.start).total_seconds() for entry in absences] == [away] * recorded
+
+
+@pytest.mark.parametrize("story", [_held, _abandoned])
+def test_energy_is_unknown_while_a_machine_is_reclaimed_or_abandoned(cluster, story):
+    cluster.machine(slot=WATTS, boot_seconds=2)
+    story(cluster)
+    on, saved, unknown = seconds(cluster)
+    cluster.run(10)
+    assert seconds(cluster) == (on, saved, unknown + 10)
+
+
+def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
+    cluster.machine(slot=PLUGGED, boot_seconds=2)
+    for first in (500, 600):
+        meter(cluster, first, first + 1)
+        cluster.unclaim(cluster.ready())
+        cluster.until("off", lambda: at_rest(cluster), step=2)
+        assert cluster.slot().status.last_claim.energy.joules == 3600

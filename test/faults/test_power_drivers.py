@@ -7,17 +7,19 @@ import json
 from dataclasses import replace
 
 import pytest
+from virtual.cluster import Cluster
 from virtual.drivers import by_redfish
 from virtual.rest import at_rest, commands_of_jobs
 from virtual.strikes import Strike
 
 from homelab_api import names
-from homelab_api.core import Pod
+from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import cards
 from homelab_autoscaler.lifecycle.probes import ABOUT_CARD, Probed
 from homelab_autoscaler.power.order import SENT_NOTHING
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.settings import Settings
 
 pytestmark = pytest.mark.faults
 
@@ -265,6 +267,60 @@ def test_a_device_that_contradicts_twice_is_said(driven):
     driven.scripts.scripts.clear()
     ask(driven, "anew")
     driven.until("over", lambda: driven.condition(driven.slot(), SlotCondition.POWER_MISMATCH) is None, within=60)
+
+
+def probe_times(cluster, since):
+    """Return the creation times of the probe Jobs, in seconds after `since`."""
+    made = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    jobs = [Job.from_json(write.after) for write in made if "probe" in write.name]
+    return [(job.metadata.creation_timestamp - since).total_seconds() for job in jobs]
+
+
+@pytest.mark.parametrize(
+    ("interval", "answer", "downtime", "times"),
+    [(10, "on", 0, [10]), (10, "off", 0, [10, 20]), (10, "on", 29, [29]), (10, "on", 30, []), (0, "off", 0, [])],
+)
+def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval, answer, downtime, times):
+    with Cluster(settings=Settings(probe_after=interval)) as cluster:
+        cluster.start()
+        cluster.machine(slot=by_redfish("m"), boot_seconds=2)
+        cluster.script("on", "m")
+        says(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
+        ready_at = cluster.fresh(cluster.ready()).status.ready_at
+        if downtime:
+            cluster.kill()
+            cluster.run(downtime - (cluster.time.now() - ready_at).total_seconds())
+            cluster.start()
+        cluster.run(35)
+        assert probe_times(cluster, ready_at) == times
+        assert cluster.reasons("m").count("PowerMismatch") == (len(times) == 2)
+
+
+@pytest.mark.parametrize(("answer", "keeps_node", "count"), [("off", False, 1), ("on", False, 2), ("on", True, 1)])
+def test_device_that_reports_on_after_a_shutdown_is_a_mismatch_unless_the_machine_may_sleep(answer, keeps_node, count):
+    with Cluster(settings=Settings(probe_after=60)) as cluster:
+        cluster.start()
+        cluster.group(deleteNodeObjects=not keeps_node)
+        cluster.machine(slot=by_redfish("m"), boot_seconds=2)
+        for way in ("on", "off"):
+            cluster.script(way, "m")
+        says(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
+        cluster.unclaim(cluster.ready())
+        cluster.run(200)
+        assert probes(cluster) == count
+        assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count == 2)
+
+
+def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(driven):
+    driven.script("on", "m", seconds=10)
+    driven.script("ask", "m", sends=0, code=1)
+    driven.claim()
+    driven.run(2)
+    ask(driven, "1")
+    driven.run(5)
+    assert probes(driven) == 0
+    driven.until("answered", lambda: Probed.read(driven.slot()).answer, within=90)
+    assert (probes(driven), Probed.read(driven.slot()).against) == (1, 0)
 
 
 def test_a_slot_without_a_device_that_knows_answers_at_once(cluster):

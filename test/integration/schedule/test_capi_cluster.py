@@ -31,3 +31,19 @@ def test_a_machine_waits_for_its_cluster_and_leaves_no_part_behind_without_one(w
     assert world.made() == []
     world.delete()
     world.until("it goes", lambda: world.read() is None, within=60)
+
+
+def test_no_machine_is_created_in_a_cluster_that_is_being_deleted(world):
+    world.patch(world.capi.kinds.cluster, "home", {"metadata": {"finalizers": ["example.com/slow"]}})
+    world.drop(world.capi.kinds.cluster, "home")
+    world.declare()
+    world.run(1)
+    assert world.said()[1].startswith('Cluster "home" is being deleted')
+    assert (world.parts, world.read().status.conditions[0].status) == ([], "False")
+
+
+def test_machine_is_created_when_the_operator_may_not_read_clusters(world):
+    world.refuse("clusters", methods=("GET",))
+    world.declare()
+    world.run(0)
+    assert world.parts == ["machine", "bootstrap", "chassis"]

@@ -6,14 +6,28 @@ from virtual.cluster import at_once
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID
+from homelab_autoscaler.runtime import TransportError
 from homelab_autoscaler.schedule.backend.capi_machine import SKIP_DETACH, SKIP_DRAIN
 from kube_sandbox import resources
 
 LONG_GONE = 600
+FAST = {"bootSeconds": 1, "stopSeconds": 1}
+one_version = pytest.mark.parametrize("world", ["v1beta2"], indirect=True)
 
 
 def skips(machine):
     return {SKIP_DRAIN, SKIP_DETACH} & set(machine["metadata"].get("annotations") or {})
+
+
+def next_poll(world):
+    """Reconcile now and return the seconds until the next reconcile."""
+    world.sm.wake()
+    world.run(0)
+    return (world.sm.due - world.time.now()).total_seconds()
+
+
+def statuses(world):
+    return {entry.type: entry.status for entry in world.read().status.conditions}
 
 
 def limits(world):
@@ -87,6 +101,7 @@ def test_pods_leave_before_the_machine_does_and_nothing_new_lands_there(world):
     world.run(0.5)
     node = world.node()
     assert node.spec.unschedulable
+    assert "is drained: its pods leave; at " in world.said()[1]
     assert node.metadata.annotations[names.ANNOTATION_CORDONED_BY] == "drain"
     assert world.machine["metadata"].get("deletionTimestamp") is None
     world.until("gone", lambda: not world.parts, within=60)
@@ -243,6 +258,7 @@ def test_a_deletion_that_is_refused_is_told_and_has_a_way_out(world):
     reason, message = world.said()
     assert reason == "DeletionStuck"
     assert message.startswith("the machine's removal is refused: no")
+    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "False"})
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.run(1)
     assert world.read() is None
@@ -288,6 +304,7 @@ def test_a_node_of_another_cluster_is_left_to_cluster_api(world):
     world.run(60)
     assert world.said()[0] == "WorkloadCluster"
     assert world.said("NodeTainted")[0] == "NoNodeYet"
+    assert next_poll(world) == 60
     take_limits_off(world)
     world.window(is_open=False)
     world.run(0)
@@ -296,3 +313,113 @@ def test_a_node_of_another_cluster_is_left_to_cluster_api(world):
     assert limits(world)[0] in {"2m0s", 120}
     world.until("gone", lambda: not world.parts)
     assert world.writes("nodes") == []
+
+
+@one_version
+def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
+    world.declare(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "Unknown"})
+    world.ready()
+    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "True", "NodeTainted": "True"})
+    world.status(resources.NODES, "web", {"conditions": [{"type": "Ready", "status": "False"}]})
+    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "False"})
+    assert world.said("NodeTainted")[0] == "NodeNotReady"
+    world.window(is_open=False)
+    assert next_poll(world) == 5
+
+
+@one_version
+def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_at_its_timeout(world):
+    world.declare(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
+    world.ready()
+    for name in "abcd":
+        world.pod(name, app="db")
+    world.run(5)
+    world.budget("db", app="db")
+    world.window(is_open=False)
+    assert next_poll(world) == 10
+    assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
+    pods = "; ".join(f"lab/{name}: a disruption budget does not allow its eviction yet" for name in "abc")
+    assert f"is drained: {pods} and 1 more; at " in world.said()[1]
+    at_once(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
+    assert (next_poll(world), statuses(world)) == (1, {"MachineReady": "False"})
+    assert f"is drained: {pods}; at " in world.said()[1]
+    assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 5
+    assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+
+
+@one_version
+@pytest.mark.parametrize(
+    ("plural", "method", "message", "late"),
+    [("nodes", "PATCH", "it cannot be cordoned: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
+)
+def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, late):
+    world.declare(FAST, nodeDrainTimeout="20s")
+    world.ready()
+    world.pod("a")
+    world.refuse(plural, methods=(method,))
+    world.window(is_open=False)
+    assert next_poll(world) == 15
+    assert message in world.said()[1]
+    world.run(15)
+    assert next_poll(world) == 5
+    world.sm.due = None
+    world.run(5 + late)
+    next_poll(world)
+    assert world.machine["metadata"]["deletionTimestamp"]
+
+
+@one_version
+@pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
+def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, method):
+    def fail_once():
+        denied.clear()
+        raise TransportError("no reply")
+
+    world.declare({"bootSeconds": 1})
+    denied = world.refuse("machines", fail_once, (method,))
+    world.ready()
+    world.window(is_open=False)
+    assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 1
+    assert [error.message for error in world.sm.errors] == ["no reply"]
+    assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+
+
+@one_version
+@pytest.mark.parametrize(("plural", "method"), [("machines", "GET"), ("nodes", "PATCH")])
+def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
+    made = world.declare(FAST)
+    world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
+    world.ready()
+    world.window(is_open=False)
+    world.until("gone", lambda: not world.parts)
+    world.refuse(plural, methods=(method,))
+    world.delete()
+    assert next_poll(world) == (5 if plural == "nodes" else 1)
+    assert world.node().spec.unschedulable
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.run(0)
+    assert world.read() is None
+
+
+@one_version
+def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
+    made = world.declare(FAST)
+    world.ready()
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.delete()
+    world.until("gone", lambda: world.read() is None)
+    assert world.parts == []
+
+
+@one_version
+def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world):
+    world.declare(FAST)
+    world.ready()
+    kinds = world.capi.kinds
+    for kind in (kinds.bootstrap, kinds.chassis, kinds.machine):
+        world.patch(kind, "web", {"metadata": {"ownerReferences": None, "finalizers": None}})
+    world.drop(kinds.machine)
+    assert next_poll(world) == 5
+    world.run(5)
+    assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2

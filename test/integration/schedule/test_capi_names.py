@@ -4,6 +4,7 @@ import pytest
 from scheduled.world import CapiWorld
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
+from homelab_autoscaler.runtime import AlreadyExistsError
 from kube_sandbox import resources
 
 MINUTE = 60
@@ -92,6 +93,7 @@ def test_what_is_on_its_way_out_is_waited_for(world):
     world.run(MINUTE)
     assert world.said() == ("NoMachine", 'SimulatedChassis "web" is being deleted: the machine is made when it is gone')
     assert not world.sm.outcome.failed
+    assert (world.read().status.conditions[0].status, (world.sm.due - world.time.now()).seconds) == ("False", 5)
     world.patch(kind, "web", {"metadata": {"finalizers": None}})
     world.ready()
 
@@ -172,3 +174,14 @@ def test_without_cluster_api_it_is_said_and_it_begins_when_that_is_installed(wor
     fresh = {"metadata": {"name": crd}, "spec": definition["spec"]}
     world.create(resources.CRDS, fresh)
     world.until("made", lambda: "machine" in world.parts, within=6 * MINUTE)
+
+
+def test_object_created_by_another_user_at_the_same_moment_is_reported_as_foreign(world):
+    def create_first():
+        world.create(world.capi.kinds.chassis, body_of(world, "chassis"))
+        raise AlreadyExistsError("exists", status=409)
+
+    world.refuse("simulatedchassis", create_first)
+    world.declare()
+    world.run(0)
+    assert (world.said()[0], world.sm.errors, world.made()) == ("ForeignObject", [], ["simulatedbootstraps"])

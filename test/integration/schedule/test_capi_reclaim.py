@@ -1,5 +1,7 @@
 """A machine of Cluster API that its owner takes back: in which order it leaves, and how it returns."""
 
+from datetime import timedelta
+
 import pytest
 from scheduled.world import NAMESPACE
 
@@ -110,3 +112,21 @@ def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
     assert world.raw(resources.PODS, "theirs") is not None
     assert world.parts == ["machine", "bootstrap", "chassis"]
     assert world.read().spec.schedule.enabled
+
+
+@pytest.mark.parametrize(("world", "late"), [("v1beta1", 0), ("v1beta2", 1)], indirect=["world"])
+def test_second_return_after_a_reclaim_waits_one_minute(world, late):
+    world.declare({"bootSeconds": 1, "stopSeconds": 1})
+    for minute in range(2):
+        world.ready()
+        ask(world, f"2026-03-04T10:0{minute}:00Z")
+        world.run(0)
+        world.until("handled", lambda: handled(world), within=60)
+        assert world.parts == []
+        world.edit(schedule={"enabled": True})
+        world.run(0)
+    assert (world.sm.due - world.read().status.reclaim.handled_at).total_seconds() == 60
+    assert (world.parts, world.said("Scheduled")[0]) == ([], "ReturnSpaced")
+    world.sm.due += timedelta(seconds=late)
+    world.run(60 + late)
+    assert (len(world.parts), world.read().status.reclaim.returns) == (3, 2)

@@ -51,6 +51,7 @@ def test_a_taint_of_somebody_else_is_never_taken_and_keeps_nothing_of_the_rest_f
     served.run(1)
     reason, message = served.said("NodeTainted")
     assert reason == "TaintOwnershipConflict"
+    assert [entry.status for entry in served.read().status.conditions if entry.type == "NodeTainted"] == ["False"]
     assert "example.com/gpu=a100:NoExecute is somebody else's" in message
     assert taints(served) == ["example.com/day=", "example.com/gpu=a100", "example.com/night=yes"]
     served.edit(nodeTaints=[])
@@ -158,3 +159,11 @@ def test_a_cordon_of_ours_ends_when_the_window_opens_again_and_one_of_a_person_s
     served.patch(resources.NODES, "web", {"spec": {"unschedulable": True}})
     served.run(120)
     assert served.node().spec.unschedulable
+
+
+def test_denied_taint_is_reported(served):
+    served.refuse("nodes", methods=("PATCH",))
+    served.edit(nodeTaints=[GPU])
+    served.run(0)
+    [found] = [entry for entry in served.read().status.conditions if entry.type == "NodeTainted"]
+    assert (found.status, found.reason, found.message) == ("False", "PatchFailed", "node web: no")

@@ -11,6 +11,7 @@ from homelab_autoscaler.controllers import slot_checks
 from homelab_autoscaler.facts.snapshot import Snapshot
 from homelab_autoscaler.facts.why import slot_views
 from homelab_autoscaler.lifecycle import words
+from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 from homelab_autoscaler.lifecycle.pulse import Pulse
 from homelab_autoscaler.lifecycle.words import Known
 from homelab_autoscaler.phase.law import LAW
@@ -57,6 +58,9 @@ def scope(make, ready=None, pulse=Pulse.UNKNOWN, *, claim=None, jobs=(), woken=N
         (Known.NO_NODE, {"pulse": Pulse.MISSING, "claim": "booting", "last": ENDED}),
         (Known.NO_NODE, {"pulse": Pulse.MISSING, "last": GONE}),
         (Known.UNKNOWN, {"ready": ""}),
+        (Known.OFF, {"ready": "False", "pulse": Pulse.SILENT, "last": ENDED}),
+        (Known.NO_NODE, {"last": {**ENDED, "reason": "Abandoned"}}),
+        (Known.NO_NODE, {"claim": "failed", "last": ENDED}),
     ],
 )
 def test_each_state_of_node_and_kubelet_has_its_word(make, known, facts):
@@ -124,3 +128,34 @@ def test_no_row_of_the_law_calls_a_wanted_machine_off():
     for row in LAW:
         if not row.unwanted and not row.held:
             assert not re.search(r"\b(off|gone)\b", row.title), row.title
+
+
+@pytest.mark.parametrize(
+    ("facts", "alive", "text"),
+    [
+        (("True",), True, "node node-worker-01 is Ready"),
+        (("False",), True, "on, not usable: KubeletReady"),
+        (("", Pulse.ALIVE), False, "on, not usable: its kubelet renews its Lease, and the node has no Ready condition"),
+        (("Unknown", Pulse.ALIVE), False, "on, not usable: its kubelet renews its Lease, and no status of it arrives"),
+        (("Unknown",), False, "node node-worker-01 is silent (KubeletReady): its machine is off, hung or cut off"),
+        (("", Pulse.SILENT), False, "node node-worker-01 is silent: its machine is off, hung or cut off"),
+        (("",), False, "node node-worker-01 is not Ready; whether its kubelet lives is not known yet"),
+        ((), False, "no node node-worker-01 is registered"),
+    ],
+)
+def test_each_node_state_has_its_message(make, facts, alive, text):
+    found = scope(make, *facts)
+    assert (words.speaks(found.node), words.of_scope(found)) == (alive, text)
+
+
+def test_kubelet_reason_and_message_are_truncated(make):
+    node = make.node("False", "r" * 500)
+    node.status.conditions[0] = node.status.conditions[0].model_copy(update={"message": "m" * 500})
+    assert [len(part) for part in words.not_ready(node).split(": ")] == [128, 256]
+    assert words.not_ready(make.node("False", "")) == "Ready is False"
+    assert len(re.search(r"\((.*)\)", words.of_scope(make.scope(node=make.node("Unknown", "r" * 500))))[1]) == 128
+
+
+def test_unconfirmed_shutdown_names_the_cause():
+    assert words.unproven(ShutdownLedger()).startswith("every shutdown Job failed: ")
+    assert words.unproven(ShutdownLedger(nobody=True, said="ssh")).startswith("its shutdown Job found nobody (ssh): ")

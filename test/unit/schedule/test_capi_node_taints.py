@@ -4,8 +4,10 @@ import json
 
 import pytest
 
+from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, NodeTaint
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, NodeTaint, ScheduledMachine
+from homelab_autoscaler.schedule.backend.capi_node import marked_patch, signed_patch, unmarked_patch
 from homelab_autoscaler.schedule.backend.node_taints import plan, recorded, without_ours
 
 
@@ -70,3 +72,31 @@ def test_a_record_that_cannot_be_read_says_that_nothing_is_ours():
 
 def test_taints_of_others_stay_when_ours_go():
     assert words(without_ours(node(["a=1", "b", "c=9"], ["a=1", "c=1"]))) == ["b", "c=9"]
+
+
+def test_conflicts_name_the_taints_and_the_patch_records_only_added_ones():
+    found = node(["a=2", "b"], ["a=1"])
+    result = plan(found, [NodeTaint.model_validate(taint(text)) for text in ("b=1", "c")])
+    assert result.conflicts == (
+        "taint a=2:NoSchedule was changed by somebody else and stays",
+        "taint b:NoSchedule is somebody else's: wanted is taint b=1:NoSchedule",
+    )
+    patch = result.patch(found)
+    assert patch["spec"] == {"taints": [taint("a=2"), taint("b"), taint("c")]}
+    assert json.loads(patch["metadata"]["annotations"][ANNOTATION_APPLIED_TAINTS]) == [taint("a=1"), taint("c")]
+
+
+@pytest.mark.parametrize(("labels", "left"), [({}, ["b"]), ({names.LABEL_NODE: "m"}, ["b", names.TAINT_RECLAIMED])])
+def test_scheduled_machine_removes_its_taints_only_from_a_node_that_has_its_uid(labels, left):
+    machine = ScheduledMachine.from_json({"metadata": {"name": "web", "uid": "sm"}, "spec": {"schedule": {}}})
+    found = node(["a", "b", names.TAINT_DRAINING, names.TAINT_RECLAIMED], ["a"])
+    found.metadata.labels.update(labels)
+    cordon, uid = {"spec": {"unschedulable": True}}, {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "sm"}}}
+    assert unmarked_patch(found, machine) == marked_patch(found, machine, {}) == {}
+    assert (signed_patch(found, machine), marked_patch(found, machine, cordon)) == (uid, cordon | uid)
+    found.metadata.annotations[ANNOTATION_MACHINE_UID] = "sm"
+    assert (signed_patch(found, machine), marked_patch(found, machine, cordon)) == ({}, cordon)
+    assert unmarked_patch(found, machine) == {
+        "metadata": {"annotations": {ANNOTATION_MACHINE_UID: None, ANNOTATION_APPLIED_TAINTS: None}},
+        "spec": {"taints": [taint(text) for text in left]},
+    }

@@ -7,6 +7,7 @@ import pytest
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
 from homelab_api.meta import ResourceInfo
+from homelab_autoscaler.schedule.backend.capi_find import Found
 from homelab_autoscaler.schedule.backend.capi_kinds import model_of
 from homelab_autoscaler.schedule.backend.capi_machine import (
     Timeouts,
@@ -16,7 +17,8 @@ from homelab_autoscaler.schedule.backend.capi_machine import (
     node_name,
     said,
 )
-from homelab_autoscaler.schedule.backend.capi_objects import is_ours, machine_body
+from homelab_autoscaler.schedule.backend.capi_objects import Part, freed, is_ours, machine_body
+from homelab_autoscaler.schedule.backend.capi_report import machine_ready, refs_of
 
 VERSIONS = ("v1beta1", "v1beta2")
 LABELLED = {"labels": {LABEL_SCHEDULED_MACHINE: "web"}}
@@ -183,3 +185,48 @@ def test_a_node_is_the_machines_by_its_uid_or_its_provider_id_and_never_by_name_
 )
 def test_what_cluster_api_says_is_passed_on(status, words):
     assert said(machine("v1beta2", status=status)) == words
+
+
+def test_timeouts_are_not_patched_when_the_machine_has_additional_ones():
+    deletion = {**spec_in("v1beta2")["deletion"], "otherSeconds": 1}
+    assert Timeouts(timedelta(minutes=2)).missing(machine("v1beta2", {"deletion": deletion})) == {}
+
+
+def test_only_the_owner_reference_to_the_scheduled_machine_is_removed():
+    other, own = (owned_by(uid)["ownerReferences"] for uid in ("other", "sm"))
+    assert freed(machine("v1beta2", ownerReferences=other), scheduled()) is None
+    assert freed(machine("v1beta2", ownerReferences=own + other), scheduled()) == other
+
+
+STUCK = 'Machine "web" is being deleted since {}, held by finalizers a, b (Running: draining): look at its provider'
+
+
+@pytest.mark.parametrize(
+    ("deleted", "ready", "status", "reason", "message"),
+    [
+        (None, None, "False", "MachineNotReady", 'Machine "web" has no node yet (Running)'),
+        (None, "False", "False", "NodeNotReady", "node node-worker-01 is not ready"),
+        (None, "True", "True", "MachineReady", "node node-worker-01 serves"),
+        (-599, "True", "False", "MachineNotReady", 'Machine "web" is being deleted (Running: draining)'),
+        (-600, "True", "False", "DeletionStuck", STUCK.format("2026-03-04T09:28:15Z")),
+        (-601, "True", "False", "DeletionStuck", STUCK.format("2026-03-04T09:28:14Z")),
+    ],
+)
+def test_machine_ready_condition_follows_the_machine_and_its_node(make, deleted, ready, status, reason, message):
+    progress = {"phase": "Running", "conditions": [{"type": "Deleting", "message": "draining"}]}
+    body = machine("v1beta2", {}, progress, finalizers=["a", "b"], deletionTimestamp=deleted and make.at(deleted))
+    node = make.node(ready) if ready else None
+    found = Found(((Part.MACHINE, body),), node=node, node_name=node.name if node else "")
+    result = machine_ready(scheduled(), found, make.now)
+    assert (result.status, result.reason, result.message) == (status, reason, message)
+
+
+def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_cluster(make):
+    left = Found(left=make.node())
+    result = machine_ready(scheduled(), left, make.now)
+    assert (result.status, result.message) == ("False", "there is no Machine; its node node-worker-01 is left behind")
+    assert refs_of(scheduled(), left).node.uid == "uid-node"
+    remote = Found(((Part.MACHINE, machine("v1beta2", {"providerID": "metal://1"})),), node_name="far", left=left.left)
+    refs = refs_of(scheduled(), remote)
+    assert (refs.node.name, refs.node.uid, refs.provider_id) == ("far", "", "metal://1")
+    assert machine_ready(scheduled(), remote, make.now).status == "Unknown"

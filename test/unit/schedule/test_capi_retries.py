@@ -7,7 +7,7 @@ import pytest
 
 from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
 from homelab_autoscaler.runtime.client.transport import Reply
-from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError, UnavailableError
+from homelab_autoscaler.runtime.errors import BadRequestError, KindNotServedError, NotFoundError, UnavailableError
 from homelab_autoscaler.schedule.backend.capi_kinds import Kinds
 from homelab_autoscaler.schedule.backend.retries import Retries
 
@@ -45,6 +45,13 @@ def test_a_clock_that_is_put_back_makes_no_rest_longer(clock):
     retries = Retries()
     fail(retries, scheduled(), clock.now())
     assert not retries.resting(scheduled(), clock.now() - timedelta(hours=1))
+
+
+def test_retry_delay_stays_at_five_minutes_after_many_failures(clock):
+    retries, now = Retries(), clock.now()
+    assert [fail(retries, scheduled(), now) for _ in range(100)][-1] == 300
+    waiting = [bool(retries.resting(scheduled(), now + timedelta(seconds=later))) for later in (-1, 0, 299, 300, 301)]
+    assert waiting == [False, True, True, False, False]
 
 
 GROUP = "infrastructure.cluster.x-k8s.io"
@@ -97,8 +104,9 @@ def test_the_server_is_asked_once_in_ten_minutes_and_soon_again_for_what_was_mis
         kinds.find(GROUP, "Chassis")
     assert len(server.asked) == 2
     server.versions["v1beta1"]["New"] = "news"
+    clock.step(4)
     assert kinds.find(GROUP, "New") is None
-    clock.step(5)
+    clock.step(1)
     assert kinds.find(GROUP, "New").resource.plural == "news"
     asked = len(server.asked)
     clock.step(599)
@@ -120,8 +128,9 @@ def test_an_object_is_found_in_the_version_that_its_kind_has_moved_to(clock):
     assert kinds.read(old, "web", "lab") is None
 
 
-def test_a_server_that_does_not_say_is_no_server_without_the_kind(clock):
+@pytest.mark.parametrize(("status", "error"), [(400, BadRequestError), (503, UnavailableError)])
+def test_a_server_that_does_not_say_is_no_server_without_the_kind(clock, status, error):
     server = Server(v1beta1={"Chassis": "chassis"})
-    server.status = 503
-    with pytest.raises(UnavailableError):
+    server.status = status
+    with pytest.raises(error):
         Kinds(server, clock).find(GROUP, "Chassis")
