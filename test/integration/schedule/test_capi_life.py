@@ -5,8 +5,8 @@ from scheduled.world import NAMESPACE, cluster_for
 from virtual.cluster import at_once
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID
-from homelab_autoscaler.runtime import TransportError
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
+from homelab_autoscaler.runtime import MergePatch, TransportError
 from homelab_autoscaler.schedule.backend.capi_machine import SKIP_DETACH, SKIP_DRAIN
 from kube_sandbox import resources
 
@@ -358,7 +358,7 @@ def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plura
     world.ready()
     world.pod("a")
     world.refuse(plural, methods=(method,))
-    world.window(is_open=False)
+    world.delete()
     assert next_poll(world) == 15
     assert message in world.said()[1]
     world.run(15)
@@ -372,17 +372,19 @@ def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plura
 @one_version
 @pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
 def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, method):
-    def fail_once():
-        denied.clear()
+    def fail():
         raise TransportError("no reply")
 
     world.declare({"bootSeconds": 1})
-    denied = world.refuse("machines", fail_once, (method,))
-    world.ready()
-    world.window(is_open=False)
-    assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 1
+    if method != "POST":
+        world.ready()
+        world.window(is_open=False)
+    outage = world.refuse("machines", fail, (method,))
+    world.run(0)
     assert [error.message for error in world.sm.errors] == ["no reply"]
-    assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+    outage.clear()
+    world.run(1)
+    assert skips(world.machine) == (set() if method == "POST" else {SKIP_DRAIN, SKIP_DETACH})
 
 
 @one_version
@@ -413,13 +415,46 @@ def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
 
 
 @one_version
-def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world):
+@pytest.mark.parametrize("evidence", ["status", "deletion"])
+def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, evidence):
     world.declare(FAST)
     world.ready()
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis, kinds.machine):
         world.patch(kind, "web", {"metadata": {"ownerReferences": None, "finalizers": None}})
     world.drop(kinds.machine)
-    assert next_poll(world) == 5
-    world.run(5)
-    assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
+    if evidence == "deletion":
+        clear_status(world, "machineRef")
+        world.patch(kinds.chassis, "web", {"metadata": {"finalizers": ["example.com/slow"]}})
+        world.drop(kinds.chassis)
+    assert (next_poll(world), world.machine, world.bootstrap) == (5, None, None)
+    world.delete()
+    world.run(0)
+    assert (world.read() is None) == (evidence == "status")
+
+
+def clear_status(world, *fields):
+    patch = MergePatch({"status": dict.fromkeys(fields)})
+    world.client.patch(ScheduledMachine, "web", NAMESPACE, patch, subresource="status")
+
+
+@one_version
+def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name_them(world):
+    world.declare(FAST)
+    world.run(0)
+    world.edit(bootstrapSpec={"kind": "Other"}, infrastructureSpec={"kind": "Other"})
+    clear_status(world, "bootstrapRef", "infrastructureRef")
+    world.run(0)
+    status = world.read().status
+    assert (status.bootstrap_ref.kind, status.infrastructure_ref.kind) == ("SimulatedBootstrap", "SimulatedChassis")
+
+
+@one_version
+@pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NODE: "m"}, True)])
+def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
+    world.declare(FAST)
+    world.ready()
+    metadata = {"labels": labels, "annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}
+    world.patch(resources.NODES, "web", {"metadata": metadata, "spec": {"unschedulable": True}})
+    next_poll(world)
+    assert world.node().spec.unschedulable == cordoned

@@ -230,3 +230,8 @@ def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_c
     refs = refs_of(scheduled(), remote)
     assert (refs.node.name, refs.node.uid, refs.provider_id) == ("far", "", "metal://1")
     assert machine_ready(scheduled(), remote, make.now).status == "Unknown"
+
+
+def test_machine_without_a_status_points_to_its_cluster(make):
+    found = Found(((Part.MACHINE, machine("v1beta2", {"clusterName": "home"})),))
+    assert 'is there a Cluster "home"' in machine_ready(scheduled(), found, make.now).message
