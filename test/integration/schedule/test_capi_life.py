@@ -430,7 +430,7 @@ def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, ev
     assert (next_poll(world), world.machine, world.bootstrap) == (5, None, None)
     world.delete()
     world.run(0)
-    assert (world.read() is None) == (evidence == "status")
+    assert (world.read().marked, world.parts) == (True, ["chassis"])
 
 
 def clear_status(world, *fields):
