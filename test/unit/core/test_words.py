@@ -159,3 +159,8 @@ def test_kubelet_reason_and_message_are_truncated(make):
 def test_unconfirmed_shutdown_names_the_cause():
     assert words.unproven(ShutdownLedger()).startswith("every shutdown Job failed: ")
     assert words.unproven(ShutdownLedger(nobody=True, said="ssh")).startswith("its shutdown Job found nobody (ssh): ")
+
+
+@pytest.mark.parametrize(("kind", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
+def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, kind, status):
+    assert words.switched_off(make.slot(status={"lastClaim": ENDED, "conditions": [{"type": kind, "status": status}]}))

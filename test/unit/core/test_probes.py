@@ -1,0 +1,31 @@
+"""The record of power probes on a slot, and the index of probe Jobs."""
+
+import pytest
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle.probes import Probed, mismatch, slot_of_probe
+
+
+@pytest.mark.parametrize(("against", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
+def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, against, status):
+    record = Probed(asked="1", at=make.now, job="uid", answer="off", against=against)
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: record.text()}})
+    assert Probed.read(slot) == record
+    assert getattr(mismatch(slot), "status", None) == status
+
+
+@pytest.mark.parametrize("text", ["{}", "{", "[]", '{"against": "x"}'])
+def test_empty_or_malformed_record_reads_as_no_probe(make, text):
+    assert Probed.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: text}})) == Probed(
+        "", None, "", "", 0
+    )
+
+
+@pytest.mark.parametrize(
+    ("kind", "owned", "keys"), [("probe", True, ["lab/m"]), ("probe", False, []), ("startup", True, [])]
+)
+def test_only_probe_jobs_owned_by_a_slot_are_indexed(make, kind, owned, keys):
+    job = make.job(kind)
+    if owned:
+        job.metadata.owner_references[:] = [make.slot("m").owner_reference(controller=True)]
+    assert list(slot_of_probe(job)) == keys
