@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-_TABLE = re.compile(r"^\| ID \|.*\n\|[-| ]+\n((?:\|.*\n?)+)", re.MULTILINE)
+_TABLE = re.compile(r"^\| ID \|.*\n\|[-:| ]+\n((?:\|.*\n?)+)", re.MULTILINE)
 _FILES = pytest.StashKey[set[Path]]()
 
 

@@ -1,6 +1,6 @@
 """A pytest plugin that divides the tests into the short, slow and exhaustive suites. See docs/testing.md.
 
-Every test is in exactly one suite. The suite depends only on the test's markers and parameter IDs.
+Every test is in exactly one suite. Markers decide which. The cases of a matrix are ranked by their parameter IDs.
 """
 
 import math

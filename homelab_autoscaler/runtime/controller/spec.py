@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.reconcile import Request
 
 DEFAULT_RESYNC = 10 * 3600.0
+"""Seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,8 +32,8 @@ class Watch:
 class ControllerSpec:
     """What a controller watches, and its options. `ControllerBuilder.with_options` describes the options.
 
-    `ControllerBuilder` fills it in and passes it to `Manager.add_controller`. A test can provide that one method to
-    run the same controllers without threads.
+    `ControllerBuilder` fills it in and passes it to `Manager.add_controller`. Tests pass their own manager, with
+    their own `add_controller`, to run the same controllers without threads.
     """
 
     name: str
