@@ -5,7 +5,7 @@ is ready; how many there were at once is read from the machines' own ledger and 
 """
 
 import json
-from datetime import datetime
+from datetime import datetime, timedelta
 from itertools import pairwise
 
 import pytest
@@ -107,6 +107,20 @@ def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_
     serve(cluster, claims, 1)
     assert cluster.seconds > cluster.settings.boot_budget + 280
     assert not cluster.reasons("ClaimFailed")
+
+
+@pytest.mark.parametrize(("left", "extended"), [(669, 1030), (670, 670), (700, 700)])
+def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(cluster, left, extended):
+    machines(cluster, names=("a", "b"), boot_seconds=10.0)
+    claim_each(cluster, ("a",))
+    now = cluster.clock.now()
+    claim = cluster.claim_by_hand("queued", "b", deadlineAt=(now + timedelta(seconds=left)).isoformat())
+    cluster.run(0.5)
+    assert cluster.fresh(claim).spec.deadline_at == now + timedelta(seconds=extended)
+    assert cluster.condition(cluster.fresh(claim), "Waiting")
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    waiting = cluster.fresh(claim).condition("Waiting")
+    assert (waiting.status, waiting.reason) == ("False", "WaitOver")
 
 
 @pytest.mark.requirement("CLAIM-176")
@@ -226,3 +240,16 @@ def test_a_restart_changes_neither_order_nor_number(cluster, seconds):
     cluster.run(seconds - 8)
     cluster.restart()
     assert serve(cluster, claims, 1) == ["d", "c", "b", "a"]
+
+
+def test_waiting_claims_boot_oldest_first_as_soon_as_the_circuit_is_free_after_a_restart(cluster):
+    machines(cluster, names=("a", "b", "c"), boot_seconds=8)
+    claims = claim_each(cluster, ("a", "c", "b"), apart=1)
+    cluster.kill()
+    cluster.run(10)
+    cluster.start()
+    assert serve(cluster, claims, 1, within=40) == ["a", "c", "b"]
+    statuses = [cluster.fresh(claim).status for claim in claims]
+    assert all((later.started_at - sooner.ready_at).total_seconds() <= 1 for sooner, later in pairwise(statuses))
+    assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None
+    assert "ScaleUpDeferred" not in cluster.reasons()
