@@ -151,3 +151,11 @@ def test_a_container_whose_user_has_no_name_speaks_ssh(desk, tmp_path, monkeypat
             monkeypatch.delenv(name)
         monkeypatch.setattr(pwd, "getpwuid", {}.__getitem__)
         assert desk.switch(host, Way.OFF) is Exit.DONE, desk.said
+
+
+def test_talos_shutdown_with_a_lost_reply_is_reported_as_unconfirmed(desk, tmp_path, monkeypatch):
+    with TalosMachine(tmp_path) as machine:
+        monkeypatch.setattr(talos, "_PORT", machine.port)
+        machine.machine.deaf = machine.loses_shutdown_reply = True
+        assert desk.switch(machine, Way.OFF, node="rack-1", endpoints=["127.0.0.1"]) is Exit.UNPROVEN
+        assert machine.machine.ledger == ["off"]

@@ -111,6 +111,7 @@ class TalosMachine(Partner):
         self.asked = []
         self.beyond = ""
         """Why the machine behind this one is not reached."""
+        self.loses_shutdown_reply = False
 
     def settings(self):
         return {"node": "127.0.0.1", "secretName": "device"}
@@ -169,6 +170,8 @@ class TalosMachine(Partner):
             self.machine.command(on=False)
         except RefusalError:
             context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an upgrade is under way")
+        if self.loses_shutdown_reply:
+            context.abort(grpc.StatusCode.UNAVAILABLE, "error reading from server: EOF")
         if not self.machine.on:
             context.add_callback(threading.Thread(target=self.leave).start)
         return b""
