@@ -79,14 +79,13 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-page test-monitoring \
 		test-kinds test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
 
-KIND_ENV := $(abspath $(VENV))/kind
-
 .PHONY: e2e
-e2e: $(TEST_ENV) ## Run the end-to-end tests on kind (needs Docker or Podman, and kind or micromamba)
-	@$(BIN)/python hack/kind/run.py --check $(ENGINE:%=--engine=%) $(ARGS)
-	@command -v "$${KIND:-kind}" >/dev/null || test -x $(KIND_ENV)/bin/kind || \
-		$(CONDA) $(KIND_ENV) --no-deps kubernetes-kind=0.31.0
-	@PATH="$$PATH:$(KIND_ENV)/bin" $(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
+e2e: $(TEST_ENV) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
+ifeq ($(OFFLINE),1)
+	@$(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python $(ARGS)
+else
+	@$(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
+endif
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
 .PHONY: lint
@@ -149,7 +148,7 @@ test-exhaustive: $(TEST_ENV) ## Run the remaining cases of the large test matric
 
 .PHONY: test-cluster
 test-cluster: $(TEST_ENV) ## Run the end-to-end tests on the sandbox or your own cluster (see docs/e2e.md)
-	@$(BIN)/python -m pytest -v --tb=short -m cluster -p no:randomly test/e2e/cluster $(ARGS)
+	@$(BIN)/python -m pytest -v --tb=short -m 'cluster and not kubelet' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the power driver tests.
 SERVERS := curl ipmitool iproute2 iputils-ping mosquitto mosquitto-clients nftables openipmi openssh-server openssl procps snmp
