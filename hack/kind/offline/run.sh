@@ -70,7 +70,7 @@ command -v micromamba >/dev/null || fail "OFFLINE=1 installs Kubernetes with mic
 python=$1
 shift
 "$python" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 11))' ||
-  fail "OFFLINE=1 copies a library into an image with Python 3.11: recreate .venv with PYTHON=python3.11"
+  fail "OFFLINE=1 needs Python 3.11 in .venv: delete .venv and run make again with PYTHON=python3.11"
 mkdir -p "$OFFLINE_CACHE"
 exec 9>"$OFFLINE_CACHE/lock"
 flock --nonblock 9 || fail "another run is using $OFFLINE_CACHE: wait for it, or set OFFLINE_CACHE to another directory"
