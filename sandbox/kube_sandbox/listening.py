@@ -9,6 +9,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import socket
 from typing import Final
@@ -56,3 +57,14 @@ def authority(listener: socket.socket) -> str:
     if host in ("::", "0.0.0.0"):  # noqa: S104 - compared, not bound
         host = "127.0.0.1"
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+async def stop_accepting(listeners: list[socket.socket]) -> None:
+    """Stop accepting connections on the listeners, and empty the list. Call this before closing their server.
+
+    asyncio leaks a connection that it has accepted but not yet set up when the server closes.
+    """
+    while listeners:
+        asyncio.get_running_loop().remove_reader(listeners.pop())
+    for _ in range(3):  # Setting up a connection takes this many loop iterations.
+        await asyncio.sleep(0)

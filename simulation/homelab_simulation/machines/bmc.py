@@ -21,9 +21,10 @@ from aiohttp import web
 
 from homelab_simulation.machines.declare import machine_from_json
 from homelab_simulation.machines.redfish import RedfishFace
-from kube_sandbox.listening import authority, listen
+from kube_sandbox.listening import authority, listen, stop_accepting
 
 if TYPE_CHECKING:
+    import socket
     from collections.abc import Awaitable, Callable
 
     from homelab_api.meta import JsonObject
@@ -40,6 +41,7 @@ class BmcServer:
         """Prepare the server; `start` opens the port."""
         self._fleet = fleet
         self._runner: web.AppRunner | None = None
+        self._listeners: list[socket.socket] = []
         self.app = web.Application(client_max_size=_LARGEST_BODY, middlewares=[_plain_errors])
         """What is served, for who asks without a port."""
         self.url = ""
@@ -64,14 +66,15 @@ class BmcServer:
         RedfishFace(lambda: list(self._fleet), self._machine, _body).add_to(app)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await self._runner.setup()
-        listeners = listen(host, port)
-        for listener in listeners:
+        self._listeners = listen(host, port)
+        for listener in self._listeners:
             await web.SockSite(self._runner, listener).start()
-        self.url = f"http://{authority(listeners[0])}"
+        self.url = f"http://{authority(self._listeners[0])}"
         return self.url
 
     async def close(self) -> None:
         """Close the port."""
+        await stop_accepting(self._listeners)
         if self._runner is not None:
             await self._runner.cleanup()
 

@@ -15,10 +15,11 @@ from aiohttp import web
 from kube_sandbox.apiserver.presentation.answers import answer
 from kube_sandbox.apiserver.request import ApiRequest, ApiResponse
 from kube_sandbox.apiserver.semantics.body import MAX_BYTES, too_large
-from kube_sandbox.listening import authority, listen
+from kube_sandbox.listening import authority, listen, stop_accepting
 from kube_sandbox.status import failure
 
 if TYPE_CHECKING:
+    import socket
     import ssl
     from datetime import datetime
 
@@ -42,6 +43,7 @@ class HttpServer:
         self._now = now
         self._runner: web.ServerRunner | None = None
         self._streams: set[asyncio.Task[object]] = set()
+        self._listeners: list[socket.socket] = []
         self.url = ""
         self._host = ""
 
@@ -57,15 +59,16 @@ class HttpServer:
         )
         self._runner = web.ServerRunner(server, handle_signals=False, shutdown_timeout=0.5)
         await self._runner.setup()
-        listeners = listen(host, port, backlog=1024)
-        for listener in listeners:
+        self._listeners = listen(host, port, backlog=1024)
+        for listener in self._listeners:
             await web.SockSite(self._runner, listener, backlog=1024, ssl_context=tls).start()
         self._host = host
-        self.url = f"{'https' if tls else 'http'}://{authority(listeners[0])}"
+        self.url = f"{'https' if tls else 'http'}://{authority(self._listeners[0])}"
         return self.url
 
     async def stop(self) -> None:
         """Close the socket and all connections."""
+        await stop_accepting(self._listeners)
         for task in list(self._streams):
             task.cancel()
         if self._runner is not None:
