@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
-SLOW_SHARE = 1 / 8
+SLOW_SHARE = 1 / 16
 """The share of each matrix that the short and slow suites run together."""
 
 
