@@ -72,6 +72,10 @@ class HttpServer:
         for task in list(self._streams):
             task.cancel()
         if self._runner is not None:
+            # A graceful TLS close waits for the client's reply, which may arrive after the event loop has ended.
+            for connection in self._runner.server.connections if self._runner.server else ():
+                if connection.transport and connection.transport.get_extra_info("ssl_object"):
+                    connection.transport.abort()
             await self._runner.cleanup()
             self._runner = None
 
