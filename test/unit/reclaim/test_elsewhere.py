@@ -15,7 +15,7 @@ from homelab_autoscaler.reclaim.agent.belonging import Belonging
 from homelab_autoscaler.reclaim.agent.config import Config
 from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
 from homelab_autoscaler.reclaim.agent.lookout import Lookout
-if "nobody" in sys.argv:  # by now, for an ordinary user may not read where this Python is installed
+if "nobody" in sys.argv and os.geteuid() == 0:  # After the imports, which this user may not be able to read.
     os.setgroups([]), os.setgid(65534), os.setuid(65534)
 try:
     KernelEvents().close()
