@@ -16,7 +16,6 @@ import sys
 from pathlib import Path
 
 import pyte
-from rich._export_format import CONSOLE_SVG_FORMAT
 from rich.console import Console
 from rich.text import Text
 
@@ -68,8 +67,8 @@ def save(screen: pyte.Screen, name: str, title: str) -> None:
     for line in lines:
         console.print(line, no_wrap=True, overflow="crop")
     # Without the web font: a picture should not call home.
-    layout = re.sub(r"@font-face \{\{.*?\n    \}\}", "", CONSOLE_SVG_FORMAT, flags=re.DOTALL)
-    (DOCS / name).write_text(console.export_svg(title=title, code_format=layout), encoding="utf-8")
+    picture = re.sub(r"@font-face \{.*?\n    \}", "", console.export_svg(title=title), flags=re.DOTALL)
+    (DOCS / name).write_text(picture, encoding="utf-8")
 
 
 def line_of(screen: pyte.Screen, number: int) -> Text:

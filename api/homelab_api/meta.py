@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from sys import intern
 from typing import Annotated, Any, ClassVar, Self, TypeAlias
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
@@ -110,33 +109,6 @@ class KubeModel(BaseModel):
     rules: ClassVar[tuple[Rule, ...]] = ()
     """Rules of the CRD schema about the object as a whole; not enforced when it is read."""
 
-    @classmethod
-    def __pydantic_init_subclass__(cls, **kwargs: Any) -> None:
-        """Make the names of the fields known to Python as those that objects of this class share; see `slimmed`.
-
-        It learns them from the attributes that the first objects are given one by one, and pydantic gives none so.
-        """
-        super().__pydantic_init_subclass__(**kwargs)
-        first = object.__new__(cls)
-        for name in cls.model_fields:
-            object.__setattr__(first, name, None)
-
-    def slimmed(self) -> Self:
-        """The same model, in less than half of its memory; for one that is kept for long.
-
-        Pydantic notes on each model, in a set of its own, which fields the input had. Nobody here asks for that
-        (what is written leaves out None, not what was unset), so the model and all models in it share one empty set.
-        The dictionary that pydantic gives each model has all names of its fields; one that Python makes for an object
-        shares the names with all objects of the class. And most short texts (names, reasons, labels) are on many
-        objects: they are kept once.
-        """
-        _FIELDS_SET.__set__(self, _NO_FIELDS)
-        fields = object.__new__(type(self)).__dict__
-        for name, value in self.__dict__.items():
-            fields[name] = _slimmed(value)
-        object.__setattr__(self, "__dict__", fields)
-        return self
-
     def to_json(self) -> JsonObject:
         """The object as JSON values, without unset optional fields (None is left out)."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
@@ -157,27 +129,6 @@ def _in_place(value: Any, *, listed: bool = False) -> Any:
         return [_in_place(entry, listed=True) for entry in value]
     if isinstance(value, dict):
         return {key: _in_place(entry, listed=listed) for key, entry in value.items() if entry is not None or not listed}
-    return value
-
-
-_SHORT = 64
-_NO_FIELDS: set[str] = set()
-_FIELDS_SET: Any = BaseModel.__dict__["__pydantic_fields_set__"]  # a slot: assigned directly, past frozen
-
-
-def _slimmed(value: Any) -> Any:
-    """What is kept of a field's value."""
-    kind = type(value)
-    if kind is str:
-        # A number, as versions are, or a sentence is seldom on a second object.
-        return intern(value) if len(value) < _SHORT and not value.isdigit() and " " not in value else value
-    if kind is list:
-        value[:] = map(_slimmed, value)
-    elif kind is dict:
-        for key, entry in value.items():
-            value[key] = _slimmed(entry)
-    elif isinstance(value, KubeModel):
-        value.slimmed()
     return value
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from prometheus_client import CollectorRegistry
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from homelab_autoscaler.monitoring.activity import Activity
 from homelab_autoscaler.monitoring.fleet import Fleet, FleetCollector
@@ -13,7 +15,12 @@ from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.runtime.metrics import Metrics
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from prometheus_client import Metric
     from prometheus_client.registry import Collector
+
+_MAX_LABELS = 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,10 +57,21 @@ def catalog() -> list[Described]:
     ProviderMetrics(registry)
     found = []
     for collector in (*registry.collectors, *Activity().series, FleetCollector(Fleet)):
-        for family in collector.collect():
+        for family in _collect_with_samples(collector):
             name = f"{family.name}_total" if family.type == "counter" else family.name
-            # The client has no public way to the labels of a metric that has no series yet.
-            labels = getattr(family, "_labelnames", getattr(collector, "_labelnames", ()))
             if not name.startswith(("process_", "python_")):
+                labels = [label for label in family.samples[0].labels if label != "le"]
                 found.append(Described(name, family.type, tuple(labels), family.documentation))
     return sorted(found, key=lambda metric: metric.name)
+
+
+def _collect_with_samples(collector: Collector) -> Iterator[Metric]:
+    """Collect metrics and give each a placeholder series, because prometheus_client shows labels only in samples."""
+    if isinstance(collector, Counter | Gauge | Histogram):
+        for count in range(1, _MAX_LABELS):
+            with suppress(ValueError):  # The metric has a different number of labels.
+                collector.labels(*[""] * count)
+    for family in collector.collect():
+        if isinstance(family, CounterMetricFamily | GaugeMetricFamily):
+            family.add_metric([""] * _MAX_LABELS, 0)
+        yield family

@@ -60,8 +60,6 @@ class Feed:
                 self._index.put(event.new)
             case DeleteEvent():
                 self._index.remove(event.object)
-            case _:
-                pass
 
 
 def _progress(informer: Informer[Any]) -> Progress:

@@ -30,91 +30,46 @@ The smallest operator:
 Everything takes its clock, its random source and its object source from outside; `testing` has fake ones.
 """
 
-from __future__ import annotations
+from homelab_autoscaler.runtime.builder import ControllerBuilder
+from homelab_autoscaler.runtime.cache import Cache, Informer, Lister
+from homelab_autoscaler.runtime.client import Client, ObjectList
+from homelab_autoscaler.runtime.clock import Clock, SystemClock
+from homelab_autoscaler.runtime.config import ClientConfig, ConfigError, load_config
+from homelab_autoscaler.runtime.controller import Controller
+from homelab_autoscaler.runtime.errors import (
+    AlreadyExistsError,
+    ApiError,
+    BadRequestError,
+    ConflictError,
+    DeadlineExceededError,
+    DeniedError,
+    ForbiddenError,
+    GoneError,
+    InternalServerError,
+    InvalidError,
+    KindNotServedError,
+    NotFoundError,
+    PatchTestError,
+    ServerTimeoutError,
+    TooManyRequestsError,
+    TransportError,
+    UnauthorizedError,
+    UnavailableError,
+)
+from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
+from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
+from homelab_autoscaler.runtime.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
+from homelab_autoscaler.runtime.reconcile import Reconciler, Request, Result, TerminalError
+from homelab_autoscaler.runtime.recorder import EventRecorder
+from homelab_autoscaler.runtime.server_clock import ServerClock
+from homelab_autoscaler.runtime.stop import StopSignal
 
-import importlib
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from homelab_autoscaler.runtime.builder import ControllerBuilder
-    from homelab_autoscaler.runtime.cache import Cache, Informer, Lister, field_indexer
-    from homelab_autoscaler.runtime.channel import Channel
-    from homelab_autoscaler.runtime.client import Client, ObjectList
-    from homelab_autoscaler.runtime.clock import Clock, SystemClock
-    from homelab_autoscaler.runtime.config import ClientConfig, ConfigError, load_config
-    from homelab_autoscaler.runtime.controller import Controller
-    from homelab_autoscaler.runtime.errors import (
-        AlreadyExistsError,
-        ApiError,
-        BadRequestError,
-        ConflictError,
-        DeadlineExceededError,
-        DeniedError,
-        ForbiddenError,
-        GoneError,
-        InternalServerError,
-        InvalidError,
-        KindNotServedError,
-        NotFoundError,
-        PatchTestError,
-        ServerTimeoutError,
-        TooManyRequestsError,
-        TransportError,
-        UnauthorizedError,
-        UnavailableError,
-    )
-    from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
-    from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
-    from homelab_autoscaler.runtime.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
-    from homelab_autoscaler.runtime.reconcile import Reconciler, Request, Result, TerminalError
-    from homelab_autoscaler.runtime.recorder import EventRecorder
-    from homelab_autoscaler.runtime.server_clock import ServerClock
-    from homelab_autoscaler.runtime.stop import StopSignal
-
-_HOMES = {
-    "builder": ("ControllerBuilder",),
-    "cache": ("Cache", "Informer", "Lister", "field_indexer"),
-    "channel": ("Channel",),
-    "client": ("Client", "ObjectList"),
-    "clock": ("Clock", "SystemClock"),
-    "config": ("ClientConfig", "ConfigError", "load_config"),
-    "controller": ("Controller",),
-    "errors": (
-        "AlreadyExistsError",
-        "ApiError",
-        "BadRequestError",
-        "ConflictError",
-        "DeadlineExceededError",
-        "DeniedError",
-        "ForbiddenError",
-        "GoneError",
-        "InternalServerError",
-        "InvalidError",
-        "KindNotServedError",
-        "NotFoundError",
-        "PatchTestError",
-        "ServerTimeoutError",
-        "TooManyRequestsError",
-        "TransportError",
-        "UnauthorizedError",
-        "UnavailableError",
-    ),
-    "leaderelection": ("LeaderElectionOptions", "Leadership", "LeadershipLost"),
-    "manager": ("Manager", "ManagerOptions", "Runnable", "run_process"),
-    "patch": ("ApplyPatch", "JsonPatch", "MergePatch", "Patch", "StrategicMergePatch"),
-    "reconcile": ("Reconciler", "Request", "Result", "TerminalError"),
-    "recorder": ("EventRecorder",),
-    "server_clock": ("ServerClock",),
-    "stop": ("StopSignal",),
-}
-_HOME_OF = {name: module for module, names in _HOMES.items() for name in names}
 __all__ = [
     "AlreadyExistsError",
     "ApiError",
     "ApplyPatch",
     "BadRequestError",
     "Cache",
-    "Channel",
     "Client",
     "ClientConfig",
     "Clock",
@@ -157,17 +112,6 @@ __all__ = [
     "TransportError",
     "UnauthorizedError",
     "UnavailableError",
-    "field_indexer",
     "load_config",
     "run_process",
 ]
-
-
-def __getattr__(name: str) -> Any:
-    """Import a public name from its module when it is first used, so that small programs stay small."""
-    module = _HOME_OF.get(name)
-    if module is None:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = getattr(importlib.import_module(f"{__name__}.{module}"), name)
-    globals()[name] = value
-    return value

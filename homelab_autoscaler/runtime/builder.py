@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.controller.spec import DEFAULT_RESYNC, ControllerSpec, Watch
-from homelab_autoscaler.runtime.handler import EventMapper, enqueue_mapped, enqueue_owner, enqueue_self
+from homelab_autoscaler.runtime.handler import enqueue_mapped, enqueue_owner, enqueue_self
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from homelab_autoscaler.runtime.channel import Channel
     from homelab_autoscaler.runtime.controller import Controller
     from homelab_autoscaler.runtime.manager import Manager
     from homelab_autoscaler.runtime.predicate import Predicate
-    from homelab_autoscaler.runtime.queue import RateLimiter
+    from homelab_autoscaler.runtime.queue import ExponentialLimiter
     from homelab_autoscaler.runtime.reconcile import Reconciler, Request
 
 T = TypeVar("T", bound=KubeObject)
@@ -97,19 +96,12 @@ class ControllerBuilder:
         self._spec.watches.append(Watch(kind, enqueue_mapped(map_object), predicate, namespace, quick))
         return self
 
-    def channel(
-        self, channel: Channel[Any], mapper: EventMapper = enqueue_self, predicate: Predicate | None = None
-    ) -> ControllerBuilder:
-        """Events from outside the API; by default each wakes the object that it is about."""
-        self._spec.channels.append((channel, mapper, predicate))
-        return self
-
     def with_options(
         self,
         *,
         workers: int = 1,
         reconcile_timeout: float | None = 60.0,
-        rate_limiter: RateLimiter[Request] | None = None,
+        rate_limiter: ExponentialLimiter[Request] | None = None,
         needs_leader: bool = True,
         resync_period: float | None = DEFAULT_RESYNC,
         read_your_writes: bool | None = None,
@@ -139,6 +131,6 @@ class ControllerBuilder:
         Raises:
             ValueError: it watches nothing, or its name is taken.
         """
-        if not (self._spec.watches or self._spec.channels):
-            raise ValueError(f"controller {self._spec.name} watches nothing: call for_, watches or channel")
+        if not self._spec.watches:
+            raise ValueError(f"controller {self._spec.name} watches nothing: call for_, owns or watches")
         return self._manager.add_controller(self._spec, reconciler)

@@ -51,11 +51,4 @@ class DeleteEvent(Generic[T]):
     state_unknown: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class GenericEvent(Generic[T]):
-    """Something outside the API (a timer, a webhook call) that concerns an object."""
-
-    object: T
-
-
-Event: TypeAlias = CreateEvent[T] | UpdateEvent[T] | DeleteEvent[T] | GenericEvent[T]
+Event: TypeAlias = CreateEvent[T] | UpdateEvent[T] | DeleteEvent[T]

@@ -14,35 +14,42 @@ from prometheus_client import (
     PlatformCollector,
     ProcessCollector,
 )
+from prometheus_client.core import GaugeMetricFamily
+from prometheus_client.registry import Collector
 
 from homelab_autoscaler.runtime.errors import ApiError
-from homelab_autoscaler.runtime.live_metrics import LiveCollector
-from homelab_autoscaler.runtime.tally import PassTally, QueueTally
+from homelab_autoscaler.runtime.queue import WorkqueueMetrics
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Iterable
+
+    from prometheus_client import Metric
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime.cache import Cache
-    from homelab_autoscaler.runtime.client import Asked, RequestSeen
+    from homelab_autoscaler.runtime.client import Asked
+    from homelab_autoscaler.runtime.client.transport import RequestObserver
 
 RECONCILE_BUCKETS = (
     0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9,
     1.0, 1.25, 1.5, 1.75, 2.0, 2.5, 3.0, 3.5, 4.0, 4.5, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0, 15.0, 20.0,
     25.0, 30.0, 40.0, 50.0, 60.0, math.inf,
 )  # fmt: skip
-QUEUE_BUCKETS = (1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 1e-1, 1.0, 10.0, 100.0, 1000.0, math.inf)
-REST_BUCKETS = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0, math.inf)
-SIZE_BUCKETS = (64, 256, 512, 1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216, math.inf)
 
 
 class Metrics:
     """All metrics of one manager, in one registry of its own: several managers in a process do not meet."""
 
-    def __init__(self, registry: CollectorRegistry | None = None, *, detailed_requests: bool = False) -> None:
+    def __init__(self, registry: CollectorRegistry | None = None) -> None:
         self.registry = registry or CollectorRegistry()
         r = self.registry
         c = ("controller",)
+        self.workqueue = WorkqueueMetrics(r)
+        self.reconcile_total = _counter("controller_runtime_reconcile_total", "Passes by result", (*c, "result"), r)
+        self.reconcile_time = Histogram(
+            "controller_runtime_reconcile_time_seconds", "Length of passes", c, registry=r, buckets=RECONCILE_BUCKETS
+        )
+        self.active_workers = Gauge("controller_runtime_active_workers", "Workers with a request", c, registry=r)
         self.reconcile_errors = _counter("controller_runtime_reconcile_errors_total", "Passes that failed", c, r)
         self.terminal_errors = _counter(
             "controller_runtime_terminal_reconcile_errors_total", "Passes that failed for good", c, r
@@ -77,7 +84,6 @@ class Metrics:
             ("kind", "verb", "reason"),
             r,
         )
-        self._rest = _RestMetrics(r) if detailed_requests else None
         self.leader = Gauge("leader_election_master_status", "1 while this process leads", ("name",), registry=r)
         self.leader_slowpath = _counter(
             "leader_election_slowpath_total", "Renewals that needed a read first", ("name",), r
@@ -102,26 +108,12 @@ class Metrics:
         ProcessCollector(registry=r)
         PlatformCollector(registry=r)
         GCCollector(registry=r)
-        self._live = LiveCollector()
-        r.register(self._live)
-
-    def queue(self, name: str, processing: Callable[[], Mapping[object, float]]) -> QueueTally:
-        """The metrics of one queue; `processing` tells the seconds that each key is with a worker."""
-        tally = self._live.queues[name] = QueueTally(QUEUE_BUCKETS, processing)
-        return tally
-
-    def passes(self, name: str) -> PassTally:
-        """The metrics of one controller's passes."""
-        tally = self._live.passes[name] = PassTally(RECONCILE_BUCKETS)
-        return tally
+        self._informers = _InformerCollector()
+        r.register(self._informers)
 
     def watch_cache(self, cache: Cache) -> None:
         """Report the state of all informers of a cache."""
-        self._live.cache = cache
-
-    def observe_lookup(self, host: str) -> Callable[[float], None] | None:
-        """An observer of name resolutions for a Transport, None unless `detailed_requests` was asked for."""
-        return None if self._rest is None else self._rest.lookups.labels(host).observe
+        self._informers.cache = cache
 
     def observe_answer(self, asked: Asked, error: ApiError | None) -> None:
         """An observer for a Client: counts what was refused. A dry run counts like the write that it stands for."""
@@ -135,67 +127,36 @@ class Metrics:
         if isinstance(error, ApiError) and error.refused:
             self.refused_reads.labels(kind.resource.kind, "watch", error.reason).inc()
 
-    def observe_request(self, host: str) -> Callable[[RequestSeen], None]:
-        """An observer for a Transport: counts requests, and measures them if `detailed_requests` was asked for."""
-        children: dict[tuple[str, int], Counter] = {}
-
-        def observe(seen: RequestSeen) -> None:
-            key = (seen.method, seen.status)
-            child = children.get(key)
-            if child is None:
-                code = str(seen.status) if seen.status else "<error>"
-                child = children[key] = self.rest_requests.labels(code, seen.method, host)
-            child.inc()
-            if self._rest is not None:
-                self._rest.observe(seen, host)
-
-        return observe
+    def observe_request(self, host: str) -> RequestObserver:
+        """Return a `Transport` observer that counts the requests to a host."""
+        return lambda method, status: self.rest_requests.labels(status or "<error>", method, host).inc()
 
 
-class _RestMetrics:
-    """What client-go measures of requests when asked to."""
+class _InformerCollector(Collector):
+    """Reads the state of each informer at scrape time."""
 
-    def __init__(self, registry: CollectorRegistry) -> None:
-        labels = ("verb", "host")
-        self._duration = Histogram(
-            "rest_client_request_duration_seconds",
-            "Length of requests",
-            labels,
-            registry=registry,
-            buckets=REST_BUCKETS,
-        )
-        self.lookups = Histogram(
-            "rest_client_dns_resolution_duration_seconds",
-            "Length of name resolutions",
-            ("host",),
-            registry=registry,
-            buckets=REST_BUCKETS,
-        )
-        self._sent = Histogram(
-            "rest_client_request_size_bytes", "Bytes sent", labels, registry=registry, buckets=SIZE_BUCKETS
-        )
-        self._received = Histogram(
-            "rest_client_response_size_bytes", "Bytes received", labels, registry=registry, buckets=SIZE_BUCKETS
-        )
-        self._throttled = Histogram(
-            "rest_client_rate_limiter_duration_seconds",
-            "Wait for the client's own limit",
-            labels,
-            registry=registry,
-            buckets=REST_BUCKETS,
-        )
-        self._retries = _counter(
-            "rest_client_request_retries_total", "Requests sent once more", ("code", *labels), registry
-        )
+    def __init__(self) -> None:
+        self.cache: Cache | None = None
 
-    def observe(self, seen: RequestSeen, host: str) -> None:
-        labels = (seen.method, host)
-        self._duration.labels(*labels).observe(seen.seconds)
-        self._throttled.labels(*labels).observe(seen.throttled)
-        self._sent.labels(*labels).observe(seen.sent)
-        self._received.labels(*labels).observe(seen.received)
-        if seen.attempt > 1:
-            self._retries.labels(str(seen.status) if seen.status else "<error>", *labels).inc()
+    def collect(self) -> Iterable[Metric]:
+        labels = ["name", "group", "version", "resource"]
+        queued = GaugeMetricFamily("informer_queued_items", "Events not yet delivered to handlers", labels=labels)
+        objects = GaugeMetricFamily("informer_store_objects", "Objects in the store", labels=labels)
+        version = GaugeMetricFamily(
+            "informer_store_resource_version", "Version the store is in step with", labels=labels
+        )
+        silence = GaugeMetricFamily(
+            "informer_silence_seconds", "Seconds since the server last said anything", labels=labels
+        )
+        for informer in self.cache.informers() if self.cache else ():
+            resource = informer.kind.resource
+            values = [informer.namespace or "all", resource.group, resource.version, resource.plural]
+            queued.add_metric(values, informer.pending)
+            objects.add_metric(values, len(informer.store))
+            text = informer.store.version
+            version.add_metric(values, float(text) if text.isdigit() else 0.0)
+            silence.add_metric(values, informer.silence)
+        return queued, objects, version, silence
 
 
 def _counter(name: str, text: str, labels: Iterable[str], registry: CollectorRegistry) -> Counter:

@@ -1,15 +1,15 @@
 """Predicates: which events are worth a pass. They do not reduce what the cache stores.
 
-A predicate is asked before the handler; several are combined with `all_of`, `any_of` and `negate`. Hiding an event
+A predicate is asked before the handler; several are combined with `any_of`. Hiding an event
 never hides the state: the next event of the object shows it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from homelab_autoscaler.runtime.event import DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.event import UpdateEvent
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.event import Event
@@ -17,19 +17,9 @@ if TYPE_CHECKING:
 Predicate: TypeAlias = Callable[["Event[Any]"], bool]
 
 
-def all_of(*predicates: Predicate) -> Predicate:
-    """True when all are; with none, always."""
-    return lambda event: all(predicate(event) for predicate in predicates)
-
-
 def any_of(*predicates: Predicate) -> Predicate:
     """True when one is; with none, never."""
     return lambda event: any(predicate(event) for predicate in predicates)
-
-
-def negate(predicate: Predicate) -> Predicate:
-    """The contrary."""
-    return lambda event: not predicate(event)
 
 
 def objects(test: Callable[[Any], bool]) -> Predicate:
@@ -41,17 +31,6 @@ def objects(test: Callable[[Any], bool]) -> Predicate:
         return test(event.object)
 
     return predicate
-
-
-def labels(selector: Mapping[str, str]) -> Predicate:
-    """Objects that have all these labels (before or after an update)."""
-    wanted = selector.items()
-    return objects(lambda obj: wanted <= obj.metadata.labels.items())
-
-
-def in_namespace(namespace: str) -> Predicate:
-    """Objects of one namespace."""
-    return objects(lambda obj: obj.namespace == namespace)
 
 
 def changed(*parts: Callable[[Any], object]) -> Predicate:
@@ -68,19 +47,6 @@ def changed(*parts: Callable[[Any], object]) -> Predicate:
     return predicate
 
 
-def generation_changed(event: Event[Any]) -> bool:
-    """Updates of the spec, and every other event.
-
-    It hides changes of status, labels, annotations, owners and finalizers: combine it with `labels_changed` or
-    `annotations_changed` where those matter, and know that a wiped status does not wake anybody. The start of a
-    deletion raises the generation, so it passes.
-    """
-    return _generation(event)
-
-
-_generation = changed(lambda obj: obj.metadata.generation)
-
-
 def labels_changed(event: Event[Any]) -> bool:
     """Updates of labels, and every other event."""
     return _labels(event)
@@ -95,13 +61,3 @@ def annotations_changed(event: Event[Any]) -> bool:
 
 
 _annotations = changed(lambda obj: obj.metadata.annotations)
-
-
-def version_changed(event: Event[Any]) -> bool:
-    """Everything but resyncs."""
-    return not (isinstance(event, UpdateEvent) and event.unchanged)
-
-
-def no_deletes(event: Event[Any]) -> bool:
-    """Everything but the final disappearance."""
-    return not isinstance(event, DeleteEvent)

@@ -61,20 +61,11 @@ class SystemSandboxClock:
 
 # How many turns of the loop tasks get to react before time moves on. Enough for chains of in-process calls.
 _SETTLE_TURNS = 20
-# A loop with nothing to do for so many turns has come to rest. One is not enough: what a task wrote to a socket of the
-# same loop is only seen by the next turn.
-_IDLE_TURNS = 3
 
 
 async def _settle() -> None:
-    # asyncio's own loops keep what is due in `_ready`. Another loop may not: then every turn counts as busy.
-    due = getattr(asyncio.get_running_loop(), "_ready", (None,))
-    idle = 0
     for _ in range(_SETTLE_TURNS):
         await asyncio.sleep(0)
-        idle = 0 if due else idle + 1
-        if idle == _IDLE_TURNS:
-            return
 
 
 class ManualSandboxClock:

@@ -15,7 +15,6 @@ import typer
 
 from homelab_autoscaler.cli.failure import CommandError, UsageError
 from homelab_autoscaler.cli.listening import check_free
-from homelab_autoscaler.runtime.manager.process import rare_collections
 from homelab_simulation.clusterapi import ClusterApi
 from homelab_simulation.machines.declare import machines_from_file
 from homelab_simulation.machines.room import MachineRoom
@@ -62,7 +61,7 @@ def run(flags: SandboxFlags) -> None:
     """
     if flags.port:
         check_free("--port", f"127.0.0.1:{flags.port}")
-    with _directory(flags.data_dir) as directory, rare_collections():
+    with _directory(flags.data_dir) as directory:
         try:
             machines = tuple(MachineSpec(name) for name in flags.names)
             if flags.file is not None:

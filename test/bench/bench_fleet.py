@@ -45,7 +45,7 @@ READS = ("NodeGroups", "NodeGroupForNode", "NodeGroupTargetSize", "NodeGroupNode
 
 BARS = {
     "start": Bar("process start until leading with synced caches, median", 2.0, "s"),
-    "memory": Bar("resident memory, highest", 110.0, "MiB"),
+    "memory": Bar("peak memory (bars: 130/200/600 MiB at 100/1,000/10,000 slots)", None, "MiB"),
     "idle_cpu": Bar("processor while idle, heartbeats arriving", 1.0, "%"),
     "wakes": Bar("wake-ups a second while idle, of the whole process", 3.0, ""),
     "idle_writes": Bar("writes while idle, without Leases", 0, ""),

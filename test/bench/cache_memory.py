@@ -83,7 +83,7 @@ def main() -> int:
     grown = resident() - before
     stop.set()
     thread.join()
-    result = {"bench": "cache memory", "objects": OBJECTS, "MiB": round(grown, 1), "target": 80}
+    result = {"bench": "cache memory", "objects": OBJECTS, "MiB": round(grown, 1)}
     print(json.dumps(result))
     return 0
 

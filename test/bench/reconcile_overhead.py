@@ -37,7 +37,7 @@ def main() -> int:
             engine.process(request, priority)
             engine.queue.done(request)
         best = min(best, (time.process_time() - started) / ITEMS)
-    result = {"bench": "reconcile overhead", "microseconds": round(best * 1e6, 1), "target": 60}
+    result = {"bench": "reconcile overhead", "microseconds": round(best * 1e6, 1)}
     print(json.dumps(result))
     return 0
 

@@ -17,7 +17,6 @@ from functools import cache
 from typing import TYPE_CHECKING, Annotated, Any, Final, Union, get_args, get_origin
 
 from pydantic import BaseModel
-from pydantic_core import PydanticUndefined
 
 from homelab_api.meta import KubeModel, format_duration
 from homelab_api.schema import (
@@ -210,7 +209,7 @@ def _rules(rules: list[Rule], before: list[JsonObject] | None = None) -> JsonObj
 def _default(field: FieldInfo) -> JsonObject:
     """The default as the API server fills it in; nothing where absent and default read the same."""
     value = field.get_default(call_default_factory=True)
-    if value is PydanticUndefined or value is None:
+    if field.is_required() or value is None:
         return {}
     if value in ("", 0, False, [], {}) and not any(isinstance(mark, Shown) for mark in field.metadata):
         return {}

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import zlib
+import json
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, NamedTuple, TypeAlias
 
-from pydantic import Field
-from pydantic_core import core_schema, from_json, to_json
+from pydantic import Field, PlainSerializer, PlainValidator
 
 from homelab_api.meta import KubeModel, Time
 from homelab_api.schema import Bounds, Currency, ListKind, Rate, Rule, ZoneName
@@ -187,45 +186,48 @@ class Tally(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class PackedEnergy:
-    """An `EnergyRecord` as it is held in memory: all of it, in less than a KiB. On the wire it is the record.
+    """An `EnergyRecord` whose days are held as JSON text. It is read and written as a plain `EnergyRecord`.
 
-    A record that cannot be read is taken for none: a report must not make its slot unreadable.
+    As models, the 31 days take 40 KiB, twice as much as the rest of a slot. With 10,000 slots, the operator would
+    exceed its memory target of 600 MiB.
     """
 
-    packed: bytes
+    _head: EnergyRecord
+    _days: str
 
     @classmethod
     def of(cls, record: EnergyRecord) -> PackedEnergy:
-        """The record, packed."""
-        head = record.model_dump_json(by_alias=True, exclude_none=True, exclude={"days"}).encode()
+        """Pack a record."""
         days = {day.date: [getattr(day, name) or 0 for name in Tally._fields] for day in record.days}
-        # A small window: the default takes a quarter of a MiB in each thread that reads a slot.
-        packer = zlib.compressobj(wbits=10, memLevel=4)
-        return cls(packer.compress(head + b"\n" + to_json(days)) + packer.flush())
+        return cls(record.model_copy(update={"days": []}), json.dumps(days))
 
     def head(self) -> EnergyRecord:
-        """The record without its days."""
-        return EnergyRecord.model_validate_json(zlib.decompress(self.packed).partition(b"\n")[0])
+        """Return the record without its days."""
+        return self._head
 
     def days(self) -> dict[str, list[int]]:
-        """Its days by date, each as the numbers of a `Tally`."""
-        days: dict[str, list[int]] = from_json(zlib.decompress(self.packed).partition(b"\n")[2])
+        """Return the days by date, each as the fields of a `Tally`."""
+        days: dict[str, list[int]] = json.loads(self._days)
         return days
 
     def to_json(self) -> JsonObject:
-        """The whole record as JSON values."""
+        """Return the complete record as JSON values."""
         days = [Tally(*numbers).day(date).to_json() for date, numbers in self.days().items()]
-        return {**self.head().to_json(), "days": days}
+        return {**self._head.to_json(), "days": days}
 
-    @classmethod
-    def _read(cls, value: object) -> PackedEnergy | None:
-        try:
-            return value if isinstance(value, cls) else cls.of(EnergyRecord.model_validate(value))
-        except ValueError:
-            return None
 
-    @classmethod
-    def __get_pydantic_core_schema__(cls, _source: Any, _handler: Any) -> core_schema.CoreSchema:
-        """Packed when it is read, unpacked when it is written."""
-        written = core_schema.plain_serializer_function_ser_schema(cls.to_json)
-        return core_schema.no_info_plain_validator_function(cls._read, serialization=written)
+def _read_energy(value: object) -> PackedEnergy | None:
+    """Treat an invalid record as missing, so that it does not make the whole slot unreadable."""
+    if value is None or isinstance(value, PackedEnergy):
+        return value
+    try:
+        return PackedEnergy.of(EnergyRecord.model_validate(value))
+    except ValueError:
+        return None
+
+
+SlotEnergy: TypeAlias = Annotated[
+    PackedEnergy | None,
+    PlainValidator(_read_energy),
+    PlainSerializer(PackedEnergy.to_json, return_type=Any, when_used="unless-none"),
+]

@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule, ShapeOf
-from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, PackedEnergy
+from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MinimalPodSpec
 from homelab_api.v2alpha1.power import BOTH, DEFAULT_TIMEOUT, DRIVER_JOB_KEPT, Sleep, SlotPower
@@ -213,7 +213,7 @@ class SlotStatus(KubeModel):
     """How often the machine was booted since the slot exists."""
     activations_last24_h: int = Field(default=0, alias="activationsLast24H")
     """How often it was booted in the last 24 hours: the length of `recentActivations`."""
-    energy: Annotated[PackedEnergy | None, ShapeOf(EnergyRecord)] = None
+    energy: Annotated[SlotEnergy, ShapeOf(EnergyRecord)] = None
     """What the machine used. It changes only with phase or power: `homelab-autoscaler energy` adds the time since."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the slot; see docs/reasons."""

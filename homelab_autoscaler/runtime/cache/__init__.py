@@ -7,11 +7,10 @@ Data flows in one direction: a `ListWatch` is read by a `Reflector`, which feeds
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.cache import Cache
 from homelab_autoscaler.runtime.cache.delivery import Handler, Registration
-from homelab_autoscaler.runtime.cache.indexers import Indexer, field_index_name, field_indexer
+from homelab_autoscaler.runtime.cache.indexers import Indexer
 from homelab_autoscaler.runtime.cache.informer import Informer
 from homelab_autoscaler.runtime.cache.lister import CacheNotStartedError, Lister
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, ListPage, ListWatch, Watch, WatchEvent
-from homelab_autoscaler.runtime.cache.mutation import MutationDetector, MutationError
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, Sink
 from homelab_autoscaler.runtime.cache.store import Store, Transform, is_older, object_key, strip_managed_fields
 
@@ -27,8 +26,6 @@ __all__ = [
     "ListPage",
     "ListWatch",
     "Lister",
-    "MutationDetector",
-    "MutationError",
     "Reflector",
     "ReflectorOptions",
     "Registration",
@@ -37,8 +34,6 @@ __all__ = [
     "Transform",
     "Watch",
     "WatchEvent",
-    "field_index_name",
-    "field_indexer",
     "is_older",
     "object_key",
     "strip_managed_fields",

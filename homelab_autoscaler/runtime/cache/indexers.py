@@ -12,33 +12,7 @@ from homelab_api.meta import KubeObject
 T = TypeVar("T", bound=KubeObject)
 Indexer: TypeAlias = Callable[[T], Iterable[str]]
 NAMESPACE_INDEX = "namespace"
-ALL_NAMESPACES = "*"
 _log = structlog.get_logger("homelab_autoscaler.runtime.index")
-
-
-def field_index_name(field: str) -> str:
-    """Name of the index that serves exact-match selectors on `field`, such as `field:spec.nodeName`."""
-    return f"field:{field}"
-
-
-def field_indexer(extract: Callable[[T], str | None]) -> Indexer[T]:
-    """An index function for `field_index_name`: each value twice, under its namespace and under all of them.
-
-    An empty value is not indexed: an object without a node name must never be found by one.
-    """
-
-    def index(obj: T) -> Iterable[str]:
-        value = extract(obj)
-        if not value:
-            return ()
-        return (field_index_value(value, obj.namespace), field_index_value(value, ALL_NAMESPACES))
-
-    return index
-
-
-def field_index_value(value: str, namespace: str | None) -> str:
-    """The entry of a field index for a value in one namespace (None: in all)."""
-    return f"{namespace or ALL_NAMESPACES}/{value}"
 
 
 class Indices(Generic[T]):

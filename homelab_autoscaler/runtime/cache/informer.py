@@ -330,11 +330,10 @@ class Informer(Generic[T]):
                 if any(r.resync_period is not None for r in self._registrations):
                     self._tell(UpdateEvent(current, current))
                 return
-        body = self.trimmed(obj)
-        model = self._read(body)
+        model = self._read(self.trimmed(obj))
         if model is None:
             return
-        old = self.store.put(key, body, model)
+        old = self.store.put(key, model)
         self._tell(CreateEvent(model, initial=initial) if old is None else UpdateEvent(old, model))
 
     def _read(self, body: JsonObject) -> T | None:

@@ -5,12 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from homelab_api.meta import KubeObject
-from homelab_autoscaler.runtime.cache.indexers import field_index_name, field_index_value
 from homelab_autoscaler.runtime.cache.store import Store, object_key
 
 if TYPE_CHECKING:
     import builtins
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
 T = TypeVar("T", bound=KubeObject)
 
@@ -54,36 +53,9 @@ class Lister(Generic[T]):
         return self._store.by_index(index, value)
 
     def index_values(self, index: str) -> builtins.list[str]:
-        """The values that objects have in that index; costs no decoding.
+        """The values that objects have in that index.
 
         Raises:
             KeyError: no index has that name.
         """
         return self._store.index_values(index)
-
-    def by_fields(
-        self, fields: Mapping[str, str], namespace: str | None = None, *, limit: int | None = None
-    ) -> builtins.list[T]:
-        """Objects whose indexed fields have exactly these values (see `field_indexer`), all of them.
-
-        Args:
-            fields: field name to value, at least one; "" matches nothing.
-            namespace: only there, None for all.
-            limit: at most that many; there is no continuing.
-
-        Raises:
-            KeyError: a field has no index.
-            ValueError: no field was given.
-        """
-        if not fields:
-            raise ValueError("by_fields needs at least one field")
-        with self._store.locked():
-            found: dict[str, T] | None = None
-            for field, value in fields.items():
-                matches = self._store.by_index(
-                    field_index_name(field), field_index_value(value, namespace) if value else ""
-                )
-                these = {object_key(obj.namespace, obj.name): obj for obj in matches}
-                found = these if found is None else {key: obj for key, obj in found.items() if key in these}
-        objects = list((found or {}).values())
-        return objects if limit is None else objects[:limit]

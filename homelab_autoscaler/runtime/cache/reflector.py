@@ -28,7 +28,7 @@ import orjson
 import structlog
 
 from homelab_autoscaler.runtime.cache.backoff import Backoff
-from homelab_autoscaler.runtime.cache.store import compact, is_older, object_key
+from homelab_autoscaler.runtime.cache.store import is_older, object_key
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     BadRequestError,
@@ -282,7 +282,8 @@ class Reflector:
 
     def packed(self, obj: JsonObject) -> bytes:
         """An object of a list that is not complete yet: a tenth of what it takes unpacked."""
-        return compact(self.sink.trimmed(obj))
+        # Copy the bytes, because the buffer that orjson returns is several times larger than its content.
+        return memoryview(orjson.dumps(self.sink.trimmed(obj))).tobytes()
 
     # --- watch --------------------------------------------------------------------------------------------
 

@@ -4,7 +4,7 @@ from homelab_autoscaler.runtime.client.client import Client, ObjectList, Propaga
 from homelab_autoscaler.runtime.client.ratelimit import TokenBucket
 from homelab_autoscaler.runtime.client.retry import NO_RETRY, RetryPolicy
 from homelab_autoscaler.runtime.client.told import AnswerObserver, Asked, RequestRule, Write, WriteObserver
-from homelab_autoscaler.runtime.client.transport import Reply, RequestSeen, Stream, Transport
+from homelab_autoscaler.runtime.client.transport import Reply, Stream, Transport
 
 __all__ = [
     "NO_RETRY",
@@ -15,7 +15,6 @@ __all__ = [
     "Propagation",
     "Reply",
     "RequestRule",
-    "RequestSeen",
     "RetryPolicy",
     "Stream",
     "TokenBucket",

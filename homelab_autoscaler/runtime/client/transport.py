@@ -1,27 +1,23 @@
-"""HTTP to one API server: a connection pool, the Authorization header, timeouts, and streams that can be cut.
+"""HTTP requests and watch streams to one API server, over a urllib3 connection pool.
 
-Knows nothing of kinds or retries. Every failure to get an answer is a TransportError.
+This layer never retries, because only `Client` knows which requests are safe to repeat. A response with any status is
+returned. A failure to get a response is raised as `TransportError`.
 """
 
 from __future__ import annotations
 
 import contextlib
-import ipaddress
-import socket
+import ssl
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import urllib3
+from urllib3 import exceptions
 
-from homelab_autoscaler.runtime.client.connections import Connection, Connections
-from homelab_autoscaler.runtime.client.exchange import exchange, open_stream
 from homelab_autoscaler.runtime.errors import StallError, TransportError
 
 if TYPE_CHECKING:
-    from urllib3.connectionpool import HTTPConnectionPool
-
-    from homelab_autoscaler.runtime.client.ratelimit import TokenBucket
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.config import ClientConfig
 
@@ -29,68 +25,40 @@ DEFAULT_POOL_SIZE: Final = 64
 DEFAULT_TIMEOUT: Final = 15.0
 CONNECT_TIMEOUT: Final = 5.0
 CREDENTIAL_AGE: Final = 5.0
-"""Seconds for which a credential is sent without asking for it again; a refusal (401) ends them."""
+"""Seconds for which the Authorization header is cached. A 401 response clears the cache."""
+_READ_SIZE: Final = 65536
 
-_NOT_SENT = (
-    urllib3.exceptions.NewConnectionError,
-    urllib3.exceptions.ConnectTimeoutError,
-    urllib3.exceptions.LocationParseError,
+_CONNECT_ERRORS: Final = (
+    exceptions.ClosedPoolError,
+    exceptions.ConnectTimeoutError,
+    exceptions.LocationParseError,
+    exceptions.NewConnectionError,
+    exceptions.ProxyError,
 )
+
+RequestObserver = Callable[[str, int], None]
+"""Called with the method and the status code of each request. The code is 0 if there was no response."""
 
 
 class Reply(NamedTuple):
-    """A whole HTTP reply; header names are lower-case."""
+    """A complete HTTP response. Header names are in lower case."""
 
     status: int
     headers: Mapping[str, str]
     body: bytes
 
 
-class RequestSeen(NamedTuple):
-    """One attempt of a request, as told to an observer.
-
-    Attributes:
-        method: GET, POST…
-        status: of the reply; 0 when there was none.
-        seconds: until the whole reply (of a stream: until its head) was there.
-        sent: bytes of the body.
-        received: bytes of the reply's body, 0 for a stream.
-        throttled: seconds that the client's own limit held it back.
-        attempt: 1, or more for a repetition.
-    """
-
-    method: str
-    status: int
-    seconds: float
-    sent: int
-    received: int
-    throttled: float
-    attempt: int
-
-
-Observer = Callable[[RequestSeen], None]
-
-
-class _Common(NamedTuple):
-    """Headers that all requests have, also as they are sent, and since when they are known."""
-
-    headers: dict[str, str]
-    lines: str
-    since: float
-
-
 class Transport:
-    """A pool of connections to one API server, shared by any number of threads.
+    """A thread-safe pool of connections to one API server.
 
     Args:
-        config: where and as whom.
-        clock: for latencies and the age of credentials.
-        pool_size: idle connections that are kept.
-        limiter: holds requests back; None for no limit.
-        accept: the form in which objects are asked for.
-        user_agent: what the server's logs say.
-        observer: told of each request.
-        lookup_observer: told the seconds of each name resolution; it costs a second one per new connection.
+        config: The server address and the credentials.
+        clock: Measures the age of the cached credentials.
+        pool_size: The maximum number of idle connections.
+        accept: The Accept header.
+        user_agent: The User-Agent header.
+        observer: Called after each request.
+        on_date: Called with the Date header of each response and the monotonic time at which the request started.
     """
 
     def __init__(
@@ -99,31 +67,23 @@ class Transport:
         clock: Clock,
         *,
         pool_size: int = DEFAULT_POOL_SIZE,
-        limiter: TokenBucket | None = None,
         accept: str = "application/json",
         user_agent: str = "homelab-autoscaler",
-        observer: Observer | None = None,
+        observer: RequestObserver | None = None,
         on_date: Callable[[str | None, float], None] | None = None,
-        lookup_observer: Callable[[float], None] | None = None,
     ) -> None:
         self.host = config.host
         self._authorization = config.authorization
         self._clock = clock
-        self._limiter = limiter
-        self._pool: HTTPConnectionPool = config.make_pool(pool_size)
-        self._lookup_observer = lookup_observer
-        self._connections = Connections(self._pool, pool_size, self._look_up if lookup_observer else None)
-        parsed = urllib3.util.parse_url(config.host)
-        self._base = {
-            "Host": parsed.netloc or "",
-            "Accept": accept,
-            "Accept-Encoding": "identity",
-            "User-Agent": user_agent,
-        }
-        self._known: _Common | None = None
+        self._pool = config.make_pool(pool_size)
+        self._headers = {"Accept": accept, "User-Agent": user_agent}
+        self._credential: tuple[str | None, float] | None = None
         self._observer = observer
         self._on_date = on_date
-        self._prefix = (parsed.path or "").rstrip("/")
+        url = urllib3.util.parse_url(config.host)
+        # A proxy tunnels HTTPS, but forwards plain HTTP. To forward a request, it needs the absolute URL.
+        is_forwarded = self._pool.proxy is not None and url.scheme == "http"
+        self._prefix = (config.host if is_forwarded else url.path or "").rstrip("/")
 
     def request(
         self,
@@ -133,241 +93,148 @@ class Transport:
         body: bytes | None = None,
         content_type: str = "application/json",
         timeout: float = DEFAULT_TIMEOUT,
-        attempt: int = 1,
     ) -> Reply:
-        """One request, one reply of any status. `attempt` is told to the observer.
+        """Send one request and return the response, whatever its status.
 
         Raises:
-            TransportError: there was no reply within `timeout` seconds.
+            TransportError: The connection failed, or the server sent nothing for `timeout` seconds.
         """
-        throttled = self._throttle()
-        send = self._exchange if self._pool.proxy is None else self._through_proxy
+        headers = self._request_headers()
+        if body is not None:
+            headers["Content-Type"] = content_type
         started = self._clock.monotonic()
-        sent = len(body) if body else 0
-        try:
-            reply = send(method, target, body, content_type, timeout)
-        except TransportError:
-            self._tell(method, 0, started, sent, 0, throttled, attempt)
-            raise
+        with self._translating_errors(method, target):
+            reply = _read_reply(self._send(method, target, headers, body, timeout))
         if self._on_date is not None:
             self._on_date(reply.headers.get("date"), started)
-        if reply.status == 401:
-            self._known = None
-        self._tell(method, reply.status, started, sent, len(reply.body), throttled, attempt)
+        self._record_status(method, reply.status)
         return reply
 
     def stream(self, target: str, *, inactivity: float) -> Stream | Reply:
-        """GET that stays open; a reply of 400 or more is returned whole.
+        """Send a GET request and return its open body, or the complete response if the status is 400 or higher.
 
         Args:
-            target: path and query.
-            inactivity: seconds of silence after which reading raises StallError.
+            target: The path and the query.
+            inactivity: Seconds without data after which reading raises `StallError`.
 
         Raises:
-            TransportError: the connection could not be made.
+            TransportError: The connection failed.
         """
-        throttled = self._throttle()
-        open_ = self._open_stream if self._pool.proxy is None else self._stream_through_proxy
-        started = self._clock.monotonic()
-        try:
-            status, opened = open_(target, inactivity)
-        except TransportError:
-            self._tell("GET", 0, started, 0, 0, throttled, 1)
-            raise
-        if status == 401:
-            self._known = None
-        self._tell("GET", status, started, 0, 0, throttled, 1)
-        return opened
+        headers = self._request_headers()
+        with self._translating_errors("GET", target):
+            response = self._send("GET", target, headers, None, inactivity)
+            result = Stream(target, response) if response.status < 400 else _read_reply(response)
+        self._record_status("GET", response.status)
+        return result
 
     def close(self) -> None:
-        """Drop idle connections. Requests under way are not cut."""
-        self._connections.close()
+        """Close the idle connections and reject new requests. Requests in progress are not interrupted."""
         self._pool.close()
 
-    def _exchange(self, method: str, target: str, body: bytes | None, content_type: str, timeout: float) -> Reply:
-        request = self._request(method, target, body, content_type)
-        connection = None
-        sent = False
-        keep = False
+    def _send(
+        self, method: str, target: str, headers: Mapping[str, str], body: bytes | None, timeout: float
+    ) -> urllib3.BaseHTTPResponse:
+        return self._pool.urlopen(
+            method,
+            self._prefix + target,
+            body=body,
+            headers=headers,
+            retries=False,
+            redirect=False,
+            assert_same_host=False,
+            timeout=urllib3.Timeout(connect=min(CONNECT_TIMEOUT, timeout), read=timeout),
+            preload_content=False,
+        )
+
+    def _request_headers(self) -> dict[str, str]:
+        # Getting the credential can read a file or run an exec plugin.
+        now, cached = self._clock.monotonic(), self._credential
+        if cached is None or now - cached[1] >= CREDENTIAL_AGE:
+            cached = self._credential = (self._authorization(), now)
+        return {**self._headers, "Authorization": cached[0]} if cached[0] else dict(self._headers)
+
+    @contextlib.contextmanager
+    def _translating_errors(self, method: str, target: str) -> Iterator[None]:
         try:
-            connection = self._connections.take(min(CONNECT_TIMEOUT, timeout))
-            connection.timeout_after(timeout)
-            sent = True
-            status, headers, content, keep = exchange(connection.sock, request)
-            return Reply(status, headers, content)
-        except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
-            raise self._unanswered(method, target, error, sent=sent) from error
-        finally:
-            if connection is not None:
-                if keep:
-                    self._connections.give(connection)
-                else:
-                    connection.close()
+            yield
+        except (exceptions.HTTPError, OSError) as error:
+            self._record_status(method, 0)
+            message = f"{method} {self.host}{target}: {_describe(error)}"
+            raise TransportError(message, sent=_may_have_been_sent(error)) from error
 
-    def _open_stream(self, target: str, inactivity: float) -> tuple[int, Stream | Reply]:
-        request = self._request("GET", target, None, "")
-        connection = None
-        sent = False
-        try:
-            connection = self._connections.take(min(CONNECT_TIMEOUT, inactivity))
-            connection.timeout_after(inactivity)
-            sent = True
-            status, headers, pieces = open_stream(connection.sock, request)
-            if status < 400:
-                return status, Stream(target, pieces, connection.cut, connection.close)
-            reply = Reply(status, headers, b"".join(pieces))
-        except (urllib3.exceptions.HTTPError, OSError, ValueError) as error:
-            if connection is not None:
-                connection.close()
-            raise self._unanswered("GET", target, error, sent=sent) from error
-        connection.close()
-        return status, reply
-
-    def _request(self, method: str, target: str, body: bytes | None, content_type: str) -> bytes:
-        head = f"{method} {self._prefix}{target} HTTP/1.1\r\n{self._common().lines}"
-        if body is not None:
-            return f"{head}Content-Type: {content_type}\r\nContent-Length: {len(body)}\r\n\r\n".encode("latin-1") + body
-        return (f"{head}\r\n" if method == "GET" else f"{head}Content-Length: 0\r\n\r\n").encode("latin-1")
-
-    def _through_proxy(self, method: str, target: str, body: bytes | None, content_type: str, timeout: float) -> Reply:
-        response = self._open(method, target, body, content_type, timeout, preload=True)
-        return Reply(response.status, {k.lower(): v for k, v in response.headers.items()}, response.data)
-
-    def _stream_through_proxy(self, target: str, inactivity: float) -> tuple[int, Stream | Reply]:
-        response = self._open("GET", target, None, "", inactivity, preload=False)
-        if response.status < 400:
-            connection = Connection(response.connection)
-            return response.status, Stream(target, response.stream(65536), connection.cut, response.close)
-        try:
-            reply = Reply(response.status, {k.lower(): v for k, v in response.headers.items()}, response.data)
-        except (urllib3.exceptions.HTTPError, OSError) as error:
-            raise self._unanswered("GET", target, error, sent=True) from error
-        return response.status, reply
-
-    def _open(
-        self, method: str, target: str, body: bytes | None, content_type: str, timeout: float, *, preload: bool
-    ) -> Any:
-        try:
-            return self._pool.urlopen(
-                method,
-                self._prefix + target,
-                body=body,
-                headers=self._common().headers
-                if body is None
-                else {**self._common().headers, "Content-Type": content_type},
-                retries=False,
-                redirect=False,
-                assert_same_host=False,
-                timeout=urllib3.Timeout(connect=min(CONNECT_TIMEOUT, timeout), read=timeout),
-                preload_content=preload,
-            )
-        except (urllib3.exceptions.HTTPError, OSError) as error:
-            raise self._unanswered(method, target, error, sent=not isinstance(error, _NOT_SENT)) from error
-
-    def _common(self) -> _Common:
-        # Asking for the credential means files, plugins, and in the official loaders a good part of a millisecond.
-        now = self._clock.monotonic()
-        common = self._known
-        if common is None or now - common.since >= CREDENTIAL_AGE:
-            credential = self._authorization()
-            headers = {**self._base, "Authorization": credential} if credential else self._base
-            lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-            common = self._known = _Common(headers, lines, now)
-        return common
-
-    def _look_up(self, host: str, port: int) -> None:
-        """Measure how long it takes to resolve the server's name; an address needs no resolving."""
-        assert self._lookup_observer is not None
-        try:
-            ipaddress.ip_address(host.strip("[]"))
-        except ValueError:
-            started = self._clock.monotonic()
-            with contextlib.suppress(OSError):  # the connection that follows tells it better
-                socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-            self._lookup_observer(self._clock.monotonic() - started)
-
-    def _throttle(self) -> float:
-        delay = 0.0 if self._limiter is None else self._limiter.reserve()
-        if delay > 0:
-            self._clock.sleep(delay)
-        return delay
-
-    def _tell(  # noqa: PLR0917 - the fields of one observation
-        self, method: str, status: int, started: float, sent: int, received: int, throttled: float, attempt: int
-    ) -> None:
+    def _record_status(self, method: str, status: int) -> None:
+        if status == 401:
+            self._credential = None
         if self._observer is not None:
-            seconds = self._clock.monotonic() - started
-            self._observer(RequestSeen(method, status, seconds, sent, received, throttled, attempt))
+            self._observer(method, status)
 
-    def _unanswered(self, method: str, target: str, error: Exception, *, sent: bool) -> TransportError:
-        return TransportError(f"{method} {self.host}{target}: {str(error) or type(error).__name__}", sent=sent)
+
+def _read_reply(response: urllib3.BaseHTTPResponse) -> Reply:
+    return Reply(response.status, {name.lower(): value for name, value in response.headers.items()}, response.read())
+
+
+def _may_have_been_sent(error: Exception) -> bool:
+    """Return False only if the server cannot have received the request, so that even a create can be retried."""
+    is_untrusted = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in error.args)
+    return not (is_untrusted or isinstance(error, _CONNECT_ERRORS))
+
+
+def _describe(error: Exception) -> str:
+    """Return a readable message. Some urllib3 errors print as a tuple that contains the underlying error."""
+    cause = next((argument for argument in error.args if isinstance(argument, Exception)), error)
+    return str(cause) or type(cause).__name__
 
 
 class Stream:
-    """An open reply body, read line by line by one thread; `close` may be called from any other.
+    """An open response body. One thread reads it line by line, and any thread can close it."""
 
-    Args:
-        target: what was asked for, for messages.
-        pieces: of the body, as they arrive.
-        cut: ends the connection under a reader and wakes it.
-        release: gives the connection back.
-    """
-
-    def __init__(
-        self, target: str, pieces: Iterable[bytes], cut: Callable[[], None], release: Callable[[], None]
-    ) -> None:
+    def __init__(self, target: str, response: urllib3.BaseHTTPResponse) -> None:
         self._target = target
-        self._pieces = pieces
-        self._cut = cut
-        self._release = release
+        self._response = response
         self._closed = threading.Event()
         self._reading = False
 
     def lines(self) -> Iterator[bytes]:
-        """Complete lines without their end, as they arrive; ends when the server or `close` ends the stream.
+        """Yield each non-empty line without its newline, until the server or `close` ends the stream.
 
-        A last line without an end is dropped: the stream was cut in it. Nothing of what was read is kept while more is
-        waited for, which may take a minute: the first piece can be a list of thousands of objects.
+        An incomplete last line is dropped.
 
         Raises:
-            StallError: nothing came for longer than the inactivity limit.
-            TransportError: the connection broke.
+            StallError: No data arrived within the inactivity limit.
+            TransportError: The connection broke.
         """
-        rest = b""
+        partial = b""
         self._reading = True
         try:
-            for piece in self._pieces:
-                if self._closed.is_set():
+            while not self._closed.is_set():
+                data = self._response.read1(_READ_SIZE)
+                if not data or self._closed.is_set():
                     return
-                held = rest + piece if rest else piece
-                del piece
-                start = 0
-                while (end := held.find(b"\n", start)) >= 0:
-                    if end > start:
-                        yield held[start:end]
-                    start = end + 1
-                rest = held[start:]
-                del held
-        except (TimeoutError, urllib3.exceptions.ReadTimeoutError) as error:
+                *complete, partial = (partial + data).split(b"\n")
+                yield from filter(None, complete)
+        except exceptions.ReadTimeoutError as error:
             if not self._closed.is_set():
                 raise StallError(f"GET {self._target}: nothing was received for too long") from error
-        except (urllib3.exceptions.HTTPError, OSError, ValueError, AttributeError) as error:
-            # Closing the socket under a reader surfaces as any of these; a close of our own is a normal end.
+        except (exceptions.HTTPError, OSError, ValueError, AttributeError) as error:
+            # When `close` interrupts a read, the read can fail with any of these errors.
             if not self._closed.is_set():
-                raise TransportError(f"GET {self._target}: {error}") from error
+                raise TransportError(f"GET {self._target}: {_describe(error)}") from error
         finally:
             self._closed.set()
-            self._free()
+            self._release()
 
     def close(self) -> None:
-        """End the stream now; a reader that waits in another thread is woken. Harmless when repeated."""
+        """End the stream and wake a thread that is blocked in `lines`. Safe to call more than once."""
         if self._closed.is_set():
             return
         self._closed.set()
-        self._cut()
-        if not self._reading:  # else the reader does: under its feet the number of the socket could become another's
-            self._free()
-
-    def _free(self) -> None:
-        with contextlib.suppress(Exception):
+        if not self._reading:
             self._release()
+            return
+        # Only the reader may close the socket. Otherwise it could read from a file descriptor that has been reused.
+        with contextlib.suppress(OSError, RuntimeError, ValueError):  # The response has already ended.
+            self._response.shutdown()
+
+    def _release(self) -> None:
+        self._response.close()
+        self._response.release_conn()

@@ -26,14 +26,13 @@ from homelab_autoscaler.runtime import deadline
 from homelab_autoscaler.runtime.errors import ApiError, ConflictError, DeadlineExceededError
 from homelab_autoscaler.runtime.event import CreateEvent, UpdateEvent
 from homelab_autoscaler.runtime.handler import enqueue_self
-from homelab_autoscaler.runtime.queue import PriorityQueue, QueueShutDown, RateLimiter
+from homelab_autoscaler.runtime.queue import ExponentialLimiter, PriorityQueue, QueueMetrics, QueueShutDown
 from homelab_autoscaler.runtime.reconcile import LOW_PRIORITY, Reconciler, Request, Result, TerminalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from homelab_autoscaler.runtime.cache import Cache, Informer, Registration
-    from homelab_autoscaler.runtime.channel import Channel
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.controller.gate import ConsistencyGate
     from homelab_autoscaler.runtime.event import Event
@@ -44,6 +43,8 @@ if TYPE_CHECKING:
 
 STALE_RETRY = 0.1
 DEFAULT_SYNC_TIMEOUT = 120.0
+# No reconcile has the result "requeue". It is exported as 0 because controller-runtime dashboards add it to the others.
+_RESULTS = ("success", "error", "requeue", "requeue_after")
 _BUGS = (ArithmeticError, AssertionError, AttributeError, LookupError, NameError, RecursionError, TypeError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.controller")
 
@@ -80,7 +81,7 @@ class Engine:
         kind: str = "",
         workers: int = 1,
         reconcile_timeout: float | None = 60.0,
-        rate_limiter: RateLimiter[Request] | None = None,
+        rate_limiter: ExponentialLimiter[Request] | None = None,
         sync_timeout: float = DEFAULT_SYNC_TIMEOUT,
         gate: ConsistencyGate | None = None,
     ) -> None:
@@ -101,8 +102,10 @@ class Engine:
         self._registrations: list[Registration[Any]] = []
         self._watches: list[Callable[[], Registration[Any]]] = []
         self._warm = False
-        self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, metrics.queue(name, self._running))
-        self._passes = metrics.passes(name)
+        self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, QueueMetrics(metrics.workqueue, name))
+        self._result_total = {result: metrics.reconcile_total.labels(name, result) for result in _RESULTS}
+        self._duration = metrics.reconcile_time.labels(name)
+        self._active_workers = metrics.active_workers.labels(name)
         self._error_total = metrics.reconcile_errors.labels(name)
         self._terminal_total = metrics.terminal_errors.labels(name)
         self._panic_total = metrics.reconcile_panics.labels(name)
@@ -138,10 +141,6 @@ class Engine:
                 return
         self._registrations.append(begin())
 
-    def listen(self, channel: Channel[Any], mapper: EventMapper, predicate: Predicate | None = None) -> None:
-        """Wake requests on events of a channel, at once; they wait on the queue until the workers start."""
-        channel.listen(self._handler(mapper, predicate))
-
     def _handler(self, mapper: EventMapper, predicate: Predicate | None) -> Callable[[Event[Any]], None]:
         def handler(event: Event[Any]) -> None:
             if predicate is not None and not predicate(event):
@@ -155,9 +154,6 @@ class Engine:
     def enqueue(self, request: Request, *, priority: int = 0) -> None:
         """Ask for a pass."""
         self.queue.add(request, priority=priority)
-
-    def _running(self) -> Mapping[Any, float]:
-        return self.queue.processing()
 
     # --- life ---------------------------------------------------------------------------------------------
 
@@ -223,7 +219,7 @@ class Engine:
             self._stale_total.inc()
             self.queue.add(request, after=STALE_RETRY, priority=priority)
             return
-        self._passes.begun()
+        self._active_workers.inc()
         started = self._clock.monotonic()
         context = structlog.contextvars.bind_contextvars(object=str(request), reconcile_id=_reconcile_id())
         outcome = "error"
@@ -231,7 +227,9 @@ class Engine:
             outcome = self._reconcile(request, priority, started)
         finally:
             structlog.contextvars.reset_contextvars(**context)
-            self._passes.ended(outcome, max(0.0, self._clock.monotonic() - started))
+            self._duration.observe(max(0.0, self._clock.monotonic() - started))
+            self._active_workers.dec()
+            self._result_total[outcome].inc()
 
     def _reconcile(self, request: Request, priority: int, started: float) -> str:
         try:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.runtime.channel import Channel
     from homelab_autoscaler.runtime.handler import EventMapper
     from homelab_autoscaler.runtime.predicate import Predicate
-    from homelab_autoscaler.runtime.queue import RateLimiter
+    from homelab_autoscaler.runtime.queue import ExponentialLimiter
     from homelab_autoscaler.runtime.reconcile import Request
 
 DEFAULT_RESYNC = 10 * 3600.0
@@ -39,10 +38,9 @@ class ControllerSpec:
     name: str
     kind: type[KubeObject] | None = None
     watches: list[Watch] = field(default_factory=list)
-    channels: list[tuple[Channel[Any], EventMapper, Predicate | None]] = field(default_factory=list)
     workers: int = 1
     reconcile_timeout: float | None = 60.0
-    rate_limiter: RateLimiter[Request] | None = None
+    rate_limiter: ExponentialLimiter[Request] | None = None
     needs_leader: bool = True
     resync_period: float | None = DEFAULT_RESYNC
     read_your_writes: bool | None = None

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_autoscaler.runtime.cache import Cache
-from homelab_autoscaler.runtime.client import NO_RETRY, Client, TokenBucket, Transport
+from homelab_autoscaler.runtime.client import NO_RETRY, Client, Transport
 from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, Engine, record_writes
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http import HttpServer, health_route, metrics_route
@@ -21,7 +21,7 @@ from homelab_autoscaler.runtime.leaderelection import (
 )
 from homelab_autoscaler.runtime.manager.group import RunnableGroup
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.recorder import CoreSink, EventRecorder, SeriesSink
+from homelab_autoscaler.runtime.recorder import CoreSink, EventRecorder
 from homelab_autoscaler.runtime.server_clock import ServerClock
 
 if TYPE_CHECKING:
@@ -61,25 +61,19 @@ class Manager:
     def __init__(self, options: ManagerOptions) -> None:
         self.options = options
         self.clock: Clock = options.clock
-        self.metrics = Metrics(detailed_requests=options.detailed_request_metrics)
+        self.metrics = Metrics()
         self.checks = HealthChecks()
         if isinstance(self.clock, ServerClock):
             self.clock.on_step(_tell_step)
         observer = self.metrics.observe_request(options.config.host)
-        lookups = self.metrics.observe_lookup(options.config.host)
-        limiter = None
-        if options.queries_per_second is not None:
-            limiter = TokenBucket(options.queries_per_second, options.burst, self.clock)
         agent = options.name
         transport = Transport(
             options.config,
             self.clock,
             pool_size=options.pool_size,
-            limiter=limiter,
             user_agent=agent,
             observer=observer,
             on_date=self.clock.heard if isinstance(self.clock, ServerClock) else None,
-            lookup_observer=lookups,
         )
         self._elector = self._make_elector()
         self.leadership: Leadership = (
@@ -94,7 +88,7 @@ class Manager:
             guard=self.leadership.check,
         )
         record_writes(self.client)
-        # Watches and lists are not limited: the server ends what is too much, and a late watch is a stale cache.
+        # The cache has its own connections, because each watch occupies one for minutes.
         watching = Transport(
             options.config, self.clock, pool_size=options.pool_size, user_agent=agent, observer=observer
         )
@@ -108,11 +102,7 @@ class Manager:
             field_manager=manager_name,
             retry=NO_RETRY,
         )
-        sink = (
-            CoreSink(events_client, self.clock, options.name, self.leadership.identity)
-            if options.events_api == "core"
-            else SeriesSink(events_client, self.clock, options.name, self.leadership.identity)
-        )
+        sink = CoreSink(events_client, self.clock, options.name, self.leadership.identity)
         self.recorder = EventRecorder(
             sink, self.clock, on_dropped=lambda cause: self.metrics.events_dropped.labels(cause).inc()
         )
@@ -169,8 +159,6 @@ class Manager:
         for watch in spec.watches:
             informer = self.cache.informer(watch.kind, namespace=watch.namespace)
             engine.watch(informer, watch.mapper, watch.predicate, spec.resync_period, quick=watch.quick)
-        for channel, mapper, predicate in spec.channels:
-            engine.listen(channel, mapper, predicate)
         with self._lock:
             if spec.name in self._controllers:
                 raise ValueError(f'a controller named "{spec.name}" exists already: metrics need unique names')

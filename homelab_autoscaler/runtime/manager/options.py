@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal, NoReturn, Protocol
+from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
 
@@ -42,12 +42,8 @@ class ManagerOptions:
         graceful_timeout: for everything to stop; 0 waits for nothing, a negative one forever.
         cache_sync_timeout: for the first lists.
         cache_max_silence: readiness fails when a kind was not heard of for so long.
-        events_api: form of written events: `core` (most readers) or `events.k8s.io`.
-        queries_per_second: limit of requests, None for none (the server's fairness decides).
-        burst: requests above that limit at once.
         pool_size: kept connections; more than watches and workers together.
         reflector: numbers of the reflectors.
-        detailed_request_metrics: measure length and size of requests too, not just their number.
         read_your_writes: put passes off until the cache has seen the writes of the pass before.
         before_leading: called with the lead, before anything that needs it starts; raising stops the manager.
         on_leadership_lost: called when the lease is lost, at once and from the election's thread. It is the outermost
@@ -64,12 +60,8 @@ class ManagerOptions:
     graceful_timeout: float = 30.0
     cache_sync_timeout: float = 120.0
     cache_max_silence: float = 180.0
-    events_api: Literal["core", "events.k8s.io"] = "core"
-    queries_per_second: float | None = None
-    burst: int = 300
     pool_size: int = 64
     reflector: ReflectorOptions | None = None
-    detailed_request_metrics: bool = False
     read_your_writes: bool = True
     before_leading: Callable[[], None] | None = None
     on_leadership_lost: Callable[[Exception], NoReturn] | None = None

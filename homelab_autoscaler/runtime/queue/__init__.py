@@ -1,32 +1,7 @@
-"""Work queues: `PriorityQueue` for controllers, and the classic three layers."""
+"""The work queue of a controller, with priorities, delays and per-key exponential backoff."""
 
-from homelab_autoscaler.runtime.queue.delaying import DelayingQueue, RateLimitingQueue
-from homelab_autoscaler.runtime.queue.limiters import (
-    BucketLimiter,
-    ExponentialLimiter,
-    FastSlowLimiter,
-    MaxLimiter,
-    MaxWaitLimiter,
-    RateLimiter,
-    default_limiter,
-)
-from homelab_autoscaler.runtime.queue.metrics import NoQueueMetrics, QueueMetrics
-from homelab_autoscaler.runtime.queue.priority import PriorityQueue
-from homelab_autoscaler.runtime.queue.workqueue import QueueShutDown, WorkQueue
+from homelab_autoscaler.runtime.queue.limiters import ExponentialLimiter
+from homelab_autoscaler.runtime.queue.metrics import QueueMetrics, WorkqueueMetrics
+from homelab_autoscaler.runtime.queue.priority import PriorityQueue, QueueShutDown
 
-__all__ = [
-    "BucketLimiter",
-    "DelayingQueue",
-    "ExponentialLimiter",
-    "FastSlowLimiter",
-    "MaxLimiter",
-    "MaxWaitLimiter",
-    "NoQueueMetrics",
-    "PriorityQueue",
-    "QueueMetrics",
-    "QueueShutDown",
-    "RateLimiter",
-    "RateLimitingQueue",
-    "WorkQueue",
-    "default_limiter",
-]
+__all__ = ["ExponentialLimiter", "PriorityQueue", "QueueMetrics", "QueueShutDown", "WorkqueueMetrics"]

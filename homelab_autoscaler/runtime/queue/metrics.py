@@ -1,48 +1,67 @@
-"""What a queue reports about itself."""
+"""The `workqueue_*` metrics, with the names and labels of client-go."""
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import TYPE_CHECKING, Final
+
+from prometheus_client import Counter, Gauge, Histogram
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from prometheus_client import CollectorRegistry
+
+_BUCKETS: Final = (1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 1e-1, 1.0, 10.0, 100.0, 1000.0)
+_MAX_PRIORITY_LABELS: Final = 25
 
 
-class QueueMetrics(Protocol):
-    """Receives the numbers of one queue; `tally.QueueTally` is the real one."""
+class WorkqueueMetrics:
+    """The metrics that all queues of a manager share. Without a registry, they are not exported."""
 
-    def depth(self, priority: int, change: int) -> None:
-        """`change` more (or fewer) keys of that priority are ready."""
-        ...
+    def __init__(self, registry: CollectorRegistry | None = None) -> None:
+        labels = ("name", "controller")
+        self.depth = Gauge("workqueue_depth", "Keys that are ready", (*labels, "priority"), registry=registry)
+        self.adds = Counter("workqueue_adds_total", "Keys added", labels, registry=registry)
+        self.retries = Counter("workqueue_retries_total", "Keys added with a delay", labels, registry=registry)
+        self.queue_duration = Histogram(
+            "workqueue_queue_duration_seconds", "Wait of keys in the queue", labels, registry=registry, buckets=_BUCKETS
+        )
+        self.work_duration = Histogram(
+            "workqueue_work_duration_seconds", "Work on keys", labels, registry=registry, buckets=_BUCKETS
+        )
+        self.unfinished_work = Gauge(
+            "workqueue_unfinished_work_seconds", "Seconds of work under way, summed", labels, registry=registry
+        )
+        self.longest_running = Gauge(
+            "workqueue_longest_running_processor_seconds",
+            "Seconds of the longest work under way",
+            labels,
+            registry=registry,
+        )
 
-    def added(self) -> None:
-        """A key was added that was not waiting to be handed out."""
-        ...
 
-    def retried(self) -> None:
-        """A key was added with a delay."""
-        ...
+class QueueMetrics:
+    """The series of one named queue."""
 
-    def handed_out(self, queued: float) -> None:
-        """A key was handed out after so many seconds in the queue."""
-        ...
+    def __init__(self, metrics: WorkqueueMetrics, name: str) -> None:
+        self._metrics = metrics
+        self._labels = (name, name)
+        self._depths: dict[int, Gauge] = {}
+        self.adds = metrics.adds.labels(*self._labels)
+        self.retries = metrics.retries.labels(*self._labels)
+        self.queue_duration = metrics.queue_duration.labels(*self._labels)
+        self.work_duration = metrics.work_duration.labels(*self._labels)
+        self.depth(0)  # Export the default priority from the start.
 
-    def finished(self, worked: float) -> None:
-        """A key was done after so many seconds of work."""
-        ...
+    def depth(self, priority: int) -> Gauge:
+        """Return the depth gauge of a priority. To bound the number of series, all after the first 25 share one."""
+        if priority not in self._depths:
+            if len(self._depths) >= _MAX_PRIORITY_LABELS:
+                return self._metrics.depth.labels(*self._labels, "other")
+            self._depths[priority] = self._metrics.depth.labels(*self._labels, priority)
+        return self._depths[priority]
 
-
-class NoQueueMetrics(QueueMetrics):
-    """Reports nothing."""
-
-    def depth(self, priority: int, change: int) -> None:
-        """See QueueMetrics."""
-
-    def added(self) -> None:
-        """See QueueMetrics."""
-
-    def retried(self) -> None:
-        """See QueueMetrics."""
-
-    def handed_out(self, queued: float) -> None:
-        """See QueueMetrics."""
-
-    def finished(self, worked: float) -> None:
-        """See QueueMetrics."""
+    def track_running(self, durations: Callable[[], Iterable[float]]) -> None:
+        """Set the function that each scrape calls to get the seconds for which each key has been in progress."""
+        self._metrics.unfinished_work.labels(*self._labels).set_function(lambda: sum(durations()))
+        self._metrics.longest_running.labels(*self._labels).set_function(lambda: max(durations(), default=0.0))

@@ -7,9 +7,8 @@ import itertools
 import threading
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from homelab_autoscaler.runtime.queue.limiters import ExponentialLimiter, RateLimiter
-from homelab_autoscaler.runtime.queue.metrics import NoQueueMetrics, QueueMetrics
-from homelab_autoscaler.runtime.queue.workqueue import QueueShutDown
+from homelab_autoscaler.runtime.queue.limiters import ExponentialLimiter
+from homelab_autoscaler.runtime.queue.metrics import QueueMetrics, WorkqueueMetrics
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -19,6 +18,10 @@ if TYPE_CHECKING:
 K = TypeVar("K", bound="Hashable")
 _FEW: Final = 64
 """Times that no longer count and that are not worth a tidying."""
+
+
+class QueueShutDown(Exception):  # noqa: N818 - the normal way for a worker to end
+    """The queue has been shut down."""
 
 
 class _Entry(Generic[K]):
@@ -44,15 +47,15 @@ class PriorityQueue(Generic[K]):
 
     After the shutdown workers stop even if keys are left: what they would have done is done after the next start.
 
-    Guarantees otherwise as WorkQueue: exclusive per key, one more turn for any number of adds during the work.
+    Guarantees: exclusive per key, one more turn for any number of adds during the work.
     """
 
     def __init__(
-        self, clock: Clock, limiter: RateLimiter[K] | None = None, metrics: QueueMetrics | None = None
+        self, clock: Clock, limiter: ExponentialLimiter[K] | None = None, metrics: QueueMetrics | None = None
     ) -> None:
         self._clock = clock
-        self._limiter: RateLimiter[K] = limiter or ExponentialLimiter()
-        self._metrics = metrics or NoQueueMetrics()
+        self._limiter: ExponentialLimiter[K] = limiter or ExponentialLimiter()
+        self._metrics = metrics or QueueMetrics(WorkqueueMetrics(), "")
         self._lock = threading.Lock()
         # An idle worker waits on a condition of its own; a single one of them, the timekeeper, for the next delay.
         # The last to fall idle is the first to be woken: its memory is still warm.
@@ -66,6 +69,7 @@ class PriorityQueue(Generic[K]):
         self._processing: dict[K, tuple[float, int]] = {}
         self._sequence = itertools.count()
         self._shutting_down = False
+        self._metrics.track_running(lambda: self.processing().values())
 
     # --- adding -------------------------------------------------------------------------------------------
 
@@ -128,7 +132,7 @@ class PriorityQueue(Generic[K]):
             taken = self._processing.pop(key, None)
             if taken is None:
                 return
-            self._metrics.finished(max(0.0, self._clock.monotonic() - taken[0]))
+            self._metrics.work_duration.observe(max(0.0, self._clock.monotonic() - taken[0]))
             entry = self._entries.get(key)
             if entry is not None and entry.parked:
                 entry.parked = False
@@ -143,11 +147,6 @@ class PriorityQueue(Generic[K]):
                 idle.notify()
             self._idle.clear()
             self._timer.notify_all()
-
-    @property
-    def shutting_down(self) -> bool:
-        """Whether the shutdown was asked for."""
-        return self._shutting_down
 
     def __len__(self) -> int:
         """How many keys are ready, including those that wait for a worker to finish with them."""
@@ -174,12 +173,12 @@ class PriorityQueue(Generic[K]):
         now = self._clock.monotonic()
         ready_at = now + delay if delay > 0 else None
         if ready_at is not None:
-            self._metrics.retried()
+            self._metrics.retries.inc()
         entry = self._entries.get(key)
         if entry is None:
             entry = _Entry(key, priority, ready_at, next(self._sequence), now)
             self._entries[key] = entry
-            self._metrics.added()
+            self._metrics.adds.inc()
             if ready_at is None:
                 self._make_ready(entry)
             else:
@@ -188,8 +187,8 @@ class PriorityQueue(Generic[K]):
         raised = priority > entry.priority
         if entry.ready_at is None:
             if raised:
-                self._metrics.depth(entry.priority, -1)
-                self._metrics.depth(priority, 1)
+                self._metrics.depth(entry.priority).dec()
+                self._metrics.depth(priority).inc()
                 entry.priority = priority
                 entry.sequence = next(self._sequence)
                 if not entry.parked:
@@ -208,7 +207,7 @@ class PriorityQueue(Generic[K]):
     def _make_ready(self, entry: _Entry[K]) -> None:
         entry.added_at = self._clock.monotonic()
         self._ready_count += 1
-        self._metrics.depth(entry.priority, 1)
+        self._metrics.depth(entry.priority).inc()
         if entry.key in self._processing:
             entry.parked = True
             return
@@ -267,8 +266,8 @@ class PriorityQueue(Generic[K]):
         now = self._clock.monotonic()
         del self._entries[entry.key]
         self._ready_count -= 1
-        self._metrics.depth(entry.priority, -1)
-        self._metrics.handed_out(max(0.0, now - entry.added_at))
+        self._metrics.depth(entry.priority).dec()
+        self._metrics.queue_duration.observe(max(0.0, now - entry.added_at))
         self._processing[entry.key] = (now, entry.priority)
         if self._ready or (self._waiting and not self._timekeeper):
             self._wake_one()

@@ -1,4 +1,4 @@
-"""Both forms of an Event, as far as a recorder writes them."""
+"""The fields of a core/v1 Event that the operator reads or writes."""
 
 from __future__ import annotations
 
@@ -51,21 +51,4 @@ class CoreEvent(KubeObject):
     series: EventSeries | None = None
     action: str | None = None
     reporting_component: str = ""
-    reporting_instance: str = ""
-
-
-class EventV1(KubeObject):
-    """events.k8s.io/v1 Event: the same stored objects, seen through the newer API."""
-
-    resource: ClassVar[ResourceInfo] = ResourceInfo("events.k8s.io", "v1", "Event", "events")
-
-    regarding: ObjectReference = Field(default_factory=ObjectReference)
-    related: ObjectReference | None = None
-    type: str = ""
-    reason: str = ""
-    action: str = ""
-    note: str = ""
-    event_time: MicroTime | None = None
-    series: EventSeries | None = None
-    reporting_controller: str = ""
     reporting_instance: str = ""

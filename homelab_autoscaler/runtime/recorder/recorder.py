@@ -38,14 +38,10 @@ _log = structlog.get_logger("homelab_autoscaler.runtime.recorder")
 
 
 class EventSink(Protocol):
-    """Writes observations as events of one API; `CoreSink` and `SeriesSink` are the two."""
+    """The destination of recorded events. `CoreSink` writes them to the API server."""
 
     def write(self, observation: Observation) -> bool:
         """Correlate and write one; False when it was dropped as chatter. Raises ApiError; may be called again then."""
-        ...
-
-    def flush(self) -> float | None:
-        """Write what was held back and is due; seconds until the next such time, None if there is none."""
         ...
 
 
@@ -173,22 +169,13 @@ class EventRecorder:
             return True
 
     def _next(self, stop: StopSignal) -> Observation | None:
-        while True:
-            due = self._flush()
-            with self._condition:
-                if self._queue:
-                    self._busy = True
-                    return self._queue.popleft()
+        with self._condition:
+            while not self._queue:
                 if stop.is_set():
                     return None
-                self._clock.wait(self._condition, due)
-
-    def _flush(self) -> float | None:
-        try:
-            return self._sink.flush()
-        except ApiError as error:
-            _log.warning("events held back could not be written", error=str(error))
-            return RETRY_AFTER
+                self._clock.wait(self._condition, None)
+            self._busy = True
+            return self._queue.popleft()
 
     def _write(self, observation: Observation, stop: StopSignal) -> None:
         for attempt in range(1, TRIES + 1):

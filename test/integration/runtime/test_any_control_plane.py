@@ -27,7 +27,7 @@ from homelab_autoscaler.runtime import (
 from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.recorder import CoreEvent, EventV1
+from homelab_autoscaler.runtime.recorder import CoreEvent
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import (
     FieldCause,
@@ -231,17 +231,14 @@ def marking(manager_for, config, namespace, **options):
     return running
 
 
-@pytest.mark.parametrize("events_api", ["core", "events.k8s.io"])
-def test_a_controller_brings_objects_to_where_they_should_be(config, client, namespace, manager_for, events_api):
+def test_a_controller_brings_objects_to_where_they_should_be(config, client, namespace, manager_for):
     client.create(job("before", namespace))
-    running = marking(manager_for, config, namespace, events_api=events_api).start()
+    running = marking(manager_for, config, namespace).start()
     client.create(job("after", namespace))
     eventually(lambda: all("marked" in j.metadata.labels for j in client.list(Job, namespace).items))
     eventually(lambda: len(client.list(CoreEvent, namespace).items) >= 2)
     events = [e for e in client.list(CoreEvent, namespace).items if e.reason == "Marked"]
     assert {e.involved_object.name for e in events} == {"before", "after"}
-    seen = {e.regarding.name for e in client.list(EventV1, namespace).items if e.reason == "Marked"}
-    assert seen == {"before", "after"}
     assert running.end() is None
 
 

@@ -353,19 +353,23 @@ def test_jobs_of_another_namespace_do_not_reach_an_informer_of_one(embedded, cli
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-29", "FIELD-84")
-def test_a_lease_is_renewed_beside_a_queue_of_limited_requests(embedded, manager_for, quiet):
-    """Renewals have a client of their own: requests that wait for their turn do not hold them up."""
-    leader = electing(manager_for, embedded, queries_per_second=1.0, burst=1).start()
+def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for, quiet, monkeypatch):
+    leader = electing(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
-    asking = [threading.Thread(target=leader.manager.client.list, args=(CoreNode,)) for _ in range(8)]
-    for thread in asking:
+    transport, unblock = leader.manager.client.transport, threading.Event()
+    send = transport.request
+    monkeypatch.setattr(transport, "request", lambda *args, **kwargs: unblock.wait(60) and send(*args, **kwargs))
+    readers = [threading.Thread(target=leader.manager.client.list, args=(CoreNode,)) for _ in range(8)]
+    for thread in readers:
         thread.start()
-    renewals = len(renewed(embedded))
-    eventually(lambda: len(renewed(embedded)) >= renewals + 10)
-    assert any(thread.is_alive() for thread in asking), "the queue was there all the time"
-    assert leader.manager.leadership.is_leader()
-    for thread in asking:
-        thread.join(20)
+    try:
+        renewals = len(renewed(embedded))
+        eventually(lambda: len(renewed(embedded)) >= renewals + 10)
+        assert leader.manager.leadership.is_leader()
+    finally:
+        unblock.set()
+        for thread in readers:
+            thread.join(20)
 
 
 def renewed(embedded):

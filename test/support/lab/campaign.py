@@ -25,7 +25,6 @@ from scheduled.stories import OF_CLUSTER_API
 from virtual.branches import Branches
 from virtual.telling import VirtualWorld
 
-from homelab_autoscaler.runtime.manager.process import rare_collections
 from lab.driven import DRIVEN, SLEEPING
 from lab.interposer import Fault
 from lab.plans import Clean, Verdict, compared, one_of_each_kind, perturb, plans, recorded
@@ -62,7 +61,6 @@ def _open(virtual: bool) -> None:  # noqa: FBT001 - the pool passes arguments by
     global _world  # noqa: PLW0603 - one control plane for each process of the pool
     stack = contextlib.ExitStack()
     Finalize(None, stack.close, exitpriority=1)
-    stack.enter_context(rare_collections())
     if virtual:
         _world = VirtualWorld()
         return

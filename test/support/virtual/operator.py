@@ -15,7 +15,6 @@ from homelab_autoscaler.controllers.assemble import assemble
 from homelab_autoscaler.lifecycle.lock import LockRefusedError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, Request
 from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
-from homelab_autoscaler.runtime.predicate import all_of
 from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
 if TYPE_CHECKING:
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.store import Store
 
 WATCHED = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
-_ANY = all_of()
 _MOST_PASSES = 2000
 """At one instant. More than that is a pass that wakes itself."""
 _MOST_AT_ONCE_AGAIN = 200
@@ -186,7 +184,7 @@ class Operator:
         """Implement `Manager.add_controller`: run the reconciler from this loop instead of from worker threads."""
         self.reconcilers[spec.name] = reconciler
         for watch in spec.watches:
-            self.handlers[watch.kind].append((spec.name, watch.mapper, watch.predicate or _ANY))
+            self.handlers[watch.kind].append((spec.name, watch.mapper, watch.predicate or (lambda _: True)))
         return SimpleNamespace(enqueue=partial(self.enqueue, spec.name))
 
     def enqueue(self, controller: str, request: Request) -> None:

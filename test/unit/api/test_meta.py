@@ -1,15 +1,10 @@
 """Objects as they travel: durations, times, and what is written of an object."""
 
-import json
-import sys
 from datetime import UTC, datetime, timedelta, timezone
-from types import UnionType
-from typing import Annotated, Union, get_args, get_origin
 
 import pytest
 from pydantic import ValidationError
 
-from homelab_api.core import CoreNode
 from homelab_api.meta import (
     Condition,
     KubeModel,
@@ -119,31 +114,6 @@ def test_a_claim_without_a_phase_is_pending_and_live():
     assert not claim.committed
 
 
-def test_a_slimmed_object_is_the_same_object_without_a_note_of_its_own_on_every_part():
-    body = {
-        "metadata": {"name": "w1", "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]},
-        "spec": {"slotRef": {"name": "w1"}, "call": "Manual", "group": "g", "requestedAt": "2026-01-01T00:00:00Z"},
-        "status": {"conditions": [{"type": "Ready", "status": "True"}]},
-    }
-    plain, slim = NodeClaim.from_json(body), NodeClaim.from_json(body)
-
-    assert slim.slimmed() is slim
-
-    parts = [
-        slim, slim.metadata, *slim.metadata.owner_references, slim.spec, slim.spec.slot_ref, slim.status,
-        *slim.status.conditions,
-    ]  # fmt: skip
-    assert len({id(part.model_fields_set) for part in parts}) == 1
-    assert slim.spec.call is NodeClaim.from_json(body).slimmed().spec.call
-    assert slim.status.conditions[0].type is NodeClaim.from_json(body).slimmed().status.conditions[0].type
-    assert slim == plain
-    assert slim.to_json() == plain.to_json()
-    assert slim.to_replacement() == plain.to_replacement()
-    renamed = slim.model_copy(update={"metadata": slim.metadata.model_copy(update={"name": "w2"})})
-    assert (renamed.name, slim.name) == ("w2", "w1")
-    assert slim.model_fields_set == set(), "a copy has noted its change on itself alone"
-
-
 def test_a_replacement_has_a_null_for_what_is_gone_but_not_in_a_list_which_is_taken_as_it_is():
     said = {"type": "Ready", "status": "True", "reason": "", "message": ""}
     status = NodeClaim.from_json(
@@ -151,45 +121,3 @@ def test_a_replacement_has_a_null_for_what_is_gone_but_not_in_a_list_which_is_ta
     ).status.to_replacement()
     assert status["finishedAt"] is None
     assert status["conditions"] == [said]
-
-
-def test_slimmed_objects_take_less_room():
-    body = {
-        "metadata": {"name": "w1", "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]},
-        "spec": {"slotRef": {"name": "w1"}, "call": "Manual", "group": "g", "requestedAt": "2026-01-01T00:00:00Z"},
-    }
-    # Python gives the first objects of a class room for further names.
-    slim = [NodeClaim.from_json(body).slimmed() for _ in range(40)][-1]
-    parts = [slim, slim.metadata, *slim.metadata.owner_references, slim.spec, slim.spec.slot_ref, slim.status]
-    sizes = [(sys.getsizeof(part.__dict__), sys.getsizeof(dict(part.__dict__))) for part in parts]
-    assert all(kept < usual for kept, usual in sizes)
-    assert sum(kept for kept, _ in sizes) < 0.6 * sum(usual for _, usual in sizes)
-
-
-def test_texts_that_objects_have_in_common_are_kept_once():
-    text = '{"metadata": {"labels": {"kubernetes.io/arch": "amd64"}, "finalizers": ["example.com/machine"]}}'
-    one, two = (CoreNode.from_json(json.loads(text)).slimmed().metadata for _ in range(2))
-    assert one == two
-    assert one.labels["kubernetes.io/arch"] is two.labels["kubernetes.io/arch"]
-    assert one.finalizers[0] is two.finalizers[0]
-    assert one.finalizers is not two.finalizers
-
-
-def models_below(kind):
-    for sub in kind.__subclasses__():
-        yield sub
-        yield from models_below(sub)
-
-
-def models_in(annotation, under=None):
-    """(container, model) of each model in a type."""
-    if isinstance(annotation, type) and not get_args(annotation) and issubclass(annotation, KubeModel):
-        yield under, annotation
-    for part in get_args(annotation):
-        yield from models_in(part, get_origin(annotation) or under)
-
-
-def test_no_kind_holds_models_in_a_way_that_slimming_does_not_know():
-    entries = [entry for sub in models_below(KubeModel) for entry in sub.model_fields.values()]
-    containers = {container for entry in entries for container, _ in models_in(entry.annotation)}
-    assert containers - {UnionType, Union, Annotated} == {None, list}

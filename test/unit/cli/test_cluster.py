@@ -85,9 +85,8 @@ def test_in_its_pod_a_manager_waits_for_the_server_and_says_so(server, monkeypat
     monkeypatch.setattr(run_manager.ServerClock, "sleep", pause)
     monkeypatch.setattr(run_manager, "SchemaGuard", next_step)
     monkeypatch.setattr(run_manager, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
-    # These three would change the test process itself.
+    # These two would change the test process itself.
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
-    monkeypatch.setattr(manager, "return_large_blocks", lambda *_: None)
     monkeypatch.setattr(run_manager, "stop_on_signals", lambda *_: None)
     monkeypatch.setattr(first_contact, "log", log := CapturingLogger())
     ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address=", "--grpc-address="])

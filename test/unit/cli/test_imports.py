@@ -54,14 +54,7 @@ def test_running_operator_loads_no_driver_library_simulator_or_generated_model(c
     assert "homelab_autoscaler.controllers" in loaded
     drivers = {"asyncssh", "paho", "pyghmi", "pysnmp"}
     simulators = {"homelab_simulation", "kube_sandbox"}
-    assert loaded & {*drivers, *simulators, "kubernetes.client.models.v1_pod", "pygments", "rich"} == set()
-
-
-@pytest.mark.slow
-def test_operator_help_is_formatted_with_rich():
-    """The logging setup hides rich from structlog. The help text must still be able to use it."""
-    result = subprocess.run([*COMMAND, "manager", "--help"], capture_output=True, text=True, timeout=60, check=True)
-    assert "rich.console" in result.stdout.split()
+    assert loaded & {*drivers, *simulators, "kubernetes.client.models.v1_pod"} == set()
 
 
 def test_agent_startup_loads_no_large_library(tmp_path):

@@ -19,8 +19,7 @@ def test_the_controllers_know_the_managers_node_and_pod(monkeypatch):
     for asks in ("check_cluster", "check_free", "manager_user"):
         monkeypatch.setattr(run_manager, asks, lambda *_: "")
     monkeypatch.setattr(run_manager.SchemaGuard, "check", lambda _: None)
-    for changes_the_process in ("configure_logs", "return_large_blocks"):
-        monkeypatch.setattr(manager, changes_the_process, lambda *_: None)
+    monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
     pod = {"POD_NAME": "manager-0", "POD_NAMESPACE": "own", "NODE_NAME": "desk"}
     ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address="], env=pod)
     assert told == [("desk", "own/manager-0")], ended.exception

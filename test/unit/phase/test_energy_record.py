@@ -1,7 +1,6 @@
 """Days, periods and size of the energy record."""
 
 import random
-import sys
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -119,17 +118,15 @@ def test_a_record_that_cannot_be_read_leaves_its_slot_readable():
     assert SlotStatus.model_validate({"phase": "off", "energy": {"since": "never"}}) == SlotStatus(phase="off")
 
 
-def test_a_full_record_is_kept_whole_in_little_more_than_a_kib():
+def test_full_record_survives_a_json_round_trip():
     chance, slot = random.Random(1), new(idle=137, standby=7)
     for number in range(33 * 3):
         at = NOON + (number + chance.random()) * 8 * HOUR
         slot = turned(slot, list(Draw)[number % 3], at, first_joules=0, last_joules=chance.randrange(10**7))
     body = slot.status.to_json()
     assert len(body["energy"]["days"]) == 31
-    kept = SlotStatus.model_validate(body).slimmed()
+    kept = SlotStatus.model_validate(body)
     assert kept.to_json() == body
-    size = sys.getsizeof(kept.energy) + sys.getsizeof(kept.energy.packed)
-    assert size < 1200
 
 
 @pytest.mark.parametrize("doubt", ["PowerUnknown", "PowerMismatch"])

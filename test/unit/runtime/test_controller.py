@@ -6,12 +6,11 @@ import pytest
 import structlog
 
 from homelab_api.core import CoreNode, Job
-from homelab_autoscaler.runtime import Cache, Channel, Request, Result, StopSignal, TerminalError
+from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal, TerminalError
 from homelab_autoscaler.runtime.controller import CacheSyncError, Engine
 from homelab_autoscaler.runtime.errors import ConflictError, DeadlineExceededError, TransportError
 from homelab_autoscaler.runtime.handler import enqueue_mapped, enqueue_owner, enqueue_self
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.predicate import labels
 from homelab_autoscaler.runtime.reconcile import LOW_PRIORITY
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
@@ -324,39 +323,6 @@ def test_the_first_listing_is_overtaken_by_a_real_change(world):
 
 def node_named(name, **metadata):
     return CoreNode.from_json({"metadata": {"name": name, **metadata}})
-
-
-@pytest.mark.requirement("RUNTIME-66")
-def test_a_channel_wakes_every_controller_that_listens_even_before_it_starts(world):
-    first, second = Scripted(), Scripted()
-    w, other = world(first), world(second)
-    channel = Channel()
-    w.engine.listen(channel, enqueue_self, labels({"ours": "yes"}))
-    other.engine.listen(channel, enqueue_mapped(lambda node: [Request("", f"{node.name}-mapped")]))
-    channel.send(node_named("n1", labels={"ours": "yes"}))
-    channel.send(node_named("n2"))
-    w.start()
-    other.start()
-    eventually(lambda: first.seen == [Request("", "n1")])
-    eventually(lambda: second.seen == [Request("", "n1-mapped"), Request("", "n2-mapped")])
-    channel.send(node_named("n1", labels={"ours": "yes"}))
-    eventually(lambda: len(first.seen) == 2 and len(second.seen) == 3)
-
-
-@pytest.mark.requirement("RUNTIME-66")
-def test_a_listener_of_a_channel_that_raises_hurts_neither_the_sender_nor_other_listeners():
-    channel = Channel()
-    heard = []
-
-    def broken(event):
-        raise RuntimeError("cannot")
-
-    channel.listen(broken)
-    channel.listen(heard.append)
-    with structlog.testing.capture_logs() as logs:
-        channel.send(node_named("n1"))
-    assert [event.object.name for event in heard] == ["n1"]
-    assert [log["name"] for log in logs] == ["n1"]
 
 
 @pytest.mark.requirement("FAULT-30", "RUNTIME-26")

@@ -7,13 +7,12 @@ import pytest
 import structlog
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_autoscaler.runtime import Cache, StopSignal, field_indexer
+from homelab_autoscaler.runtime import Cache, StopSignal
 from homelab_autoscaler.runtime.cache import (
     CacheNotStartedError,
     Informer,
     ReflectorOptions,
     WatchEvent,
-    field_index_name,
 )
 from homelab_autoscaler.runtime.errors import GoneError
 from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
@@ -197,18 +196,18 @@ def test_the_store_knows_the_version_that_it_is_in_step_with(world):
 
 @pytest.mark.requirement("RUNTIME-24")
 def test_field_ownership_is_not_stored_and_a_transform_runs_before_storing(world):
+    transformed = []
+
     def drop_labels(obj):
+        transformed.append(obj)
         return {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k != "labels"}}
 
     w = world(transform=drop_labels)
-    w.informer.store._decoded_limit = 0
     w.start()
     w.source.add(node("n1", labels={"a": "b"}, managedFields=[{"manager": "x"}]))
     eventually(lambda: w.informer.lister.get("n1"))
     assert w.informer.lister.get("n1").metadata.labels == {}
-    (entry,) = w.informer.store._entries.values()
-    assert b"managedFields" not in entry.raw
-    assert b"labels" not in entry.raw
+    assert "managedFields" not in transformed[0]["metadata"]
 
 
 @pytest.mark.requirement("RUNTIME-15")
@@ -542,11 +541,10 @@ def test_an_unknown_index_is_an_error_and_an_unknown_value_is_empty(world):
 
 @pytest.mark.requirement("RUNTIME-33")
 def test_an_empty_value_never_matches(world):
-    w = world(Pod, indexers={"node": by_node, field_index_name("n"): field_indexer(lambda p: p.spec.node_name)})
+    w = world(Pod, indexers={"node": by_node})
     w.source.add(pod("unscheduled"))
     w.start()
     assert w.informer.lister.by_index("node", "") == []
-    assert w.informer.lister.by_fields({"n": ""}) == []
 
 
 @pytest.mark.requirement("RUNTIME-33")
@@ -558,28 +556,6 @@ def test_the_namespace_index_is_always_there(world):
     assert names(w.informer.lister.by_index("namespace", "two")) == ["b"]
     assert names(w.informer.lister.list("one")) == ["a"]
     assert names(w.informer.lister.list()) == ["a", "b"]
-
-
-@pytest.mark.requirement("RUNTIME-34")
-def test_field_selectors_match_exactly_intersect_and_keep_to_a_namespace(world):
-    w = world(
-        Pod,
-        indexers={
-            field_index_name("spec.nodeName"): field_indexer(lambda p: p.spec.node_name),
-            field_index_name("app"): field_indexer(lambda p: p.metadata.labels.get("app")),
-        },
-    )
-    w.source.add(pod("a", "n1", "one", labels={"app": "x"}))
-    w.source.add(pod("b", "n1", "two", labels={"app": "y"}))
-    w.source.add(pod("c", "n2", "two", labels={"app": "x"}))
-    w.start()
-    lister = w.informer.lister
-    assert names(lister.by_fields({"spec.nodeName": "n1"})) == ["a", "b"]
-    assert names(lister.by_fields({"spec.nodeName": "n1"}, "two")) == ["b"]
-    assert names(lister.by_fields({"spec.nodeName": "n1", "app": "x"})) == ["a"]
-    assert len(lister.by_fields({"spec.nodeName": "n1"}, limit=1)) == 1
-    with pytest.raises(ValueError, match="at least one"):
-        lister.by_fields({})
 
 
 def test_an_index_function_that_fails_hides_the_object_from_that_index_only(world):
@@ -698,27 +674,6 @@ def test_a_change_of_a_cached_object_is_caught(world):
         detector.check()
     stop.set()
     thread.join(5)
-
-
-def test_decoded_objects_are_bounded_and_the_rest_is_decoded_when_read(world):
-    w = world()
-    store = w.informer.store
-    store._decoded_limit = 3
-    for number in range(10):
-        w.source.add(node(f"n{number}"))
-    w.start()
-    assert [found.name for found in w.informer.lister.list()] == [f"n{number}" for number in range(10)]
-    assert store.decoded() == 6, "three that are models alone, and three of those that are bytes too"
-    w.source.add(node("n0", labels={"new": "yes"}))
-    eventually(lambda: w.informer.lister.get("n0").metadata.labels)
-    assert [found.name for found in w.informer.lister.list()] == [f"n{number}" for number in range(10)]
-    assert store.decoded() == 5, "one that changes in a crowded store is bytes from then on"
-    for number in range(9):
-        w.source.remove(None, f"n{number}")
-    eventually(lambda: len(store) == 1)
-    w.source.add(node("n9", labels={"last": "yes"}))
-    eventually(lambda: w.informer.lister.get("n9").metadata.labels)
-    assert store.decoded() == 1
 
 
 @pytest.mark.requirement("RUNTIME-7", "OPS-2")

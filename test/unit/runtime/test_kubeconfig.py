@@ -90,14 +90,13 @@ def test_a_file_that_is_no_kubeconfig_is_named(tmp_path):
         loaded(str(broken))
 
 
-def test_the_kernel_asks_after_a_silent_server_within_a_minute(tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        clusters = [("c", {"server": f"http://127.0.0.1:{server.getsockname()[1]}"})]
-        contexts = [("x", {"cluster": "c", "user": "u"})]
-        path = kubeconfig(
-            tmp_path, "a", current="x", clusters=clusters, users=[("u", {"token": "t"})], contexts=contexts
-        )
-        with loaded(path).make_pool(1) as pool, closing(pool._new_conn()) as connection:
-            connection.connect()
-            assert connection.sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
-            assert connection.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) <= 60
+def test_connections_use_tcp_keepalive_and_no_delay(script, tmp_path):
+    clusters, contexts = [("c", {"server": script.url})], [("x", {"cluster": "c", "user": "u"})]
+    path = kubeconfig(tmp_path, "a", current="x", clusters=clusters, users=[("u", {"token": "t"})], contexts=contexts)
+    script.reply(200, {})
+    with loaded(path).make_pool(1) as pool, closing(pool.urlopen("GET", "/", preload_content=False)) as response:
+        sock = response.connection.sock
+        assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+        assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) <= 60
+        # Headers and body are sent separately. Nagle's algorithm would delay each write by up to 40 ms.
+        assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)

@@ -17,7 +17,6 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.manager import GracePeriodExceeded, GroupStopped
-from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 
@@ -208,12 +207,11 @@ def test_a_process_that_leads_without_renewing_is_not_healthy(start):
 
 
 @pytest.mark.requirement("RUNTIME-40")
-def test_the_election_has_connections_a_timeout_and_a_limit_of_its_own(start):
+def test_leader_election_has_its_own_connections_and_timeout(start):
     election = LeaderElectionOptions(name="lock", namespace="ns")
-    manager = make(start, leader_election=election, queries_per_second=1.0)
+    manager = make(start, leader_election=election)
     client = manager._elector._client
     assert client.transport is not manager.client.transport
-    assert client.transport._limiter is None
     assert client._timeout == 5.0
 
 
@@ -358,16 +356,3 @@ def test_no_thread_is_left_behind(start):
     assert {"informer/nodes", "recorder/recorder", "leader/some", "some/worker-2", "server/HttpServer"} <= names
     running.end()
     eventually(lambda: not [t for t in set(threading.enumerate()) - before if "process_request" not in t.name])
-
-
-@pytest.mark.requirement("RUNTIME-56")
-def test_priorities_beyond_twenty_five_share_one_label():
-    metrics = Metrics()
-    queue = metrics.queue("many", dict)
-    for priority in range(40):
-        queue.depth(priority, 1)
-    value = metrics.registry.get_sample_value
-    labels = {"name": "many", "controller": "many"}
-    assert value("workqueue_depth", {**labels, "priority": "24"}) == 1
-    assert value("workqueue_depth", {**labels, "priority": "25"}) is None
-    assert value("workqueue_depth", {**labels, "priority": "other"}) == 15

@@ -1,8 +1,6 @@
 """Small parts: stop signals, predicates, handlers, health checks, patches, addresses, configuration."""
 
 import base64
-import subprocess
-import sys
 import threading
 
 import pytest
@@ -13,7 +11,7 @@ from homelab_api.meta import ObjectMeta, OwnerReference
 from homelab_autoscaler.runtime import ClientConfig, ConfigError, Request, StopSignal, load_config
 from homelab_autoscaler.runtime import config as config_module
 from homelab_autoscaler.runtime import predicate as p
-from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, GenericEvent, UpdateEvent
+from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.handler import enqueue_owner, enqueue_self
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http import parse_address
@@ -73,17 +71,16 @@ def update(old, new):
     return UpdateEvent(old, new)
 
 
-OTHER_EVENTS = [CreateEvent(node()), DeleteEvent(node()), GenericEvent(node())]
+OTHER_EVENTS = [CreateEvent(node()), DeleteEvent(node())]
 
 
 @pytest.mark.requirement("RUNTIME-67")
 @pytest.mark.parametrize(
     ("predicate", "change"),
     [
-        (p.generation_changed, {"generation": 2}),
+        (p.changed(lambda obj: obj.metadata.generation), {"generation": 2}),
         (p.labels_changed, {"labels": {"a": "b"}}),
         (p.annotations_changed, {"annotations": {"a": "b"}}),
-        (p.version_changed, {"version": "2"}),
     ],
 )
 def test_change_predicates_filter_updates_only(predicate, change):
@@ -93,7 +90,7 @@ def test_change_predicates_filter_updates_only(predicate, change):
 
 
 @pytest.mark.requirement("RUNTIME-67")
-@pytest.mark.parametrize("predicate", [p.generation_changed, p.labels_changed])
+@pytest.mark.parametrize("predicate", [p.annotations_changed, p.labels_changed])
 def test_a_recreated_object_always_counts_as_changed(predicate):
     assert predicate(update(node(), node(uid="other")))
 
@@ -102,24 +99,19 @@ def test_a_recreated_object_always_counts_as_changed(predicate):
 def test_predicates_combine():
     yes, no = (lambda event: True), (lambda event: False)
     event = CreateEvent(node())
-    assert p.all_of(yes, yes)(event)
-    assert not p.all_of(yes, no)(event)
     assert p.any_of(no, yes)(event)
     assert not p.any_of()(event)
-    assert p.negate(no)(event)
-    assert not p.no_deletes(DeleteEvent(node()))
 
 
 @pytest.mark.requirement("RUNTIME-67")
 def test_a_label_selector_passes_an_object_that_begins_or_ceases_to_match():
-    selects = p.labels({"pool": "a"})
+    selects = p.objects(lambda obj: obj.metadata.labels["pool"] == "a")
     inside, outside = node(labels={"pool": "a", "x": "y"}), node(labels={"pool": "b"})
     assert selects(CreateEvent(inside))
     assert not selects(CreateEvent(outside))
     assert selects(update(inside, outside))
     assert selects(update(outside, inside))
     assert not selects(update(outside, outside))
-    assert not p.in_namespace("ns")(CreateEvent(inside))
 
 
 # --- handlers ---------------------------------------------------------------------------------------------------------
@@ -360,13 +352,3 @@ def test_a_pod_uses_its_service_account(tmp_path, monkeypatch):
     config = load_config(environ=environ)
     assert (config.host, config.namespace) == ("https://10.0.0.1:443", "mine")
     assert config.authorization().lower() == "bearer pod-token"
-
-
-def test_the_runtime_package_is_light_until_it_is_used():
-    code = (
-        "import sys, homelab_autoscaler.runtime as r; r.StopSignal; r.Request;"
-        "print(sorted(m for m in sys.modules if m.split('.')[0] in "
-        "{'kubernetes', 'prometheus_client', 'cryptography', 'yaml', 'requests'}))"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=True)
-    assert done.stdout.strip() == "[]"

@@ -1,10 +1,18 @@
 """PriorityQueue: order, merging, delays, exclusivity."""
 
 import threading
+import weakref
 
 import pytest
+from prometheus_client import CollectorRegistry
 
-from homelab_autoscaler.runtime.queue import ExponentialLimiter, PriorityQueue, QueueMetrics, QueueShutDown
+from homelab_autoscaler.runtime.queue import (
+    ExponentialLimiter,
+    PriorityQueue,
+    QueueMetrics,
+    QueueShutDown,
+    WorkqueueMetrics,
+)
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
@@ -179,39 +187,63 @@ def test_a_waiting_worker_gets_a_delayed_key_on_time(queue, clock):
 
 
 @pytest.mark.requirement("RUNTIME-89")
-def test_the_numbers_of_a_queue_are_told(clock):
-    class Recorded(QueueMetrics):
-        def __init__(self):
-            self.depths = {}
-            self.told = []
+def test_queue_exports_depth_counts_and_durations(clock):
+    registry = CollectorRegistry()
+    queue = PriorityQueue(clock, None, QueueMetrics(WorkqueueMetrics(registry), "slot"))
 
-        def depth(self, priority, change):
-            self.depths[priority] = self.depths.get(priority, 0) + change
+    def value(name, **labels):
+        return registry.get_sample_value(f"workqueue_{name}", {"name": "slot", "controller": "slot", **labels})
 
-        def added(self):
-            self.told.append("added")
-
-        def retried(self):
-            self.told.append("retried")
-
-        def handed_out(self, queued):
-            self.told.append(("queued", queued))
-
-        def finished(self, worked):
-            self.told.append(("worked", worked))
-
-    metrics = Recorded()
-    queue = PriorityQueue(clock, None, metrics)
     queue.add("a")
+    queue.add("b")
     clock.step(2)
     queue.add("a", priority=4)
-    assert metrics.depths == {0: 0, 4: 1}
+    assert (value("depth", priority="0"), value("depth", priority="4")) == (1, 1)
     queue.get()
-    clock.step(3)
+    clock.step(2)
+    queue.get()
+    clock.step(1)
+    assert (value("unfinished_work_seconds"), value("longest_running_processor_seconds")) == (4, 3)
     queue.done("a")
     queue.add_after("a", 1)
-    assert metrics.told == ["added", ("queued", 2.0), ("worked", 3.0), "retried", "added"]
-    assert metrics.depths == {0: 0, 4: 0}
+    assert (value("adds_total"), value("retries_total")) == (3, 1)
+    assert (value("queue_duration_seconds_sum"), value("work_duration_seconds_sum")) == (6, 3)
+    assert (value("depth", priority="0"), value("depth", priority="4")) == (0, 0)
+
+
+@pytest.mark.requirement("RUNTIME-56")
+def test_priorities_after_the_first_25_share_one_label(clock):
+    registry = CollectorRegistry()
+    queue = PriorityQueue(clock, None, QueueMetrics(WorkqueueMetrics(registry), "slot"))
+    for priority in range(40):
+        queue.add(priority, priority=priority)
+    labels = {"name": "slot", "controller": "slot"}
+    depths = [registry.get_sample_value("workqueue_depth", labels | {"priority": p}) for p in ("24", "25", "other")]
+    assert depths == [1, None, 15]
+
+
+@pytest.mark.requirement("RUNTIME-48")
+def test_queue_keeps_no_reference_to_a_finished_key(queue):
+    class Key:
+        pass
+
+    key = Key()
+    reference = weakref.ref(key)
+    queue.add(key)
+    queue.done(queue.get()[0])
+    del key
+    assert reference() is None
+
+
+@pytest.mark.requirement("RUNTIME-51")
+def test_backoff_doubles_per_key_up_to_the_cap_and_forget_resets_it():
+    limiter = ExponentialLimiter()
+    delays = [limiter.when("a") for _ in range(3000)]  # 2.0 ** 1024 would overflow.
+    assert delays[:5] == pytest.approx([0.005, 0.01, 0.02, 0.04, 0.08])
+    assert (delays[-1], limiter.retries("a")) == (1000.0, 3000)
+    assert limiter.when("b") == 0.005
+    limiter.forget("a")
+    assert limiter.when("a") == 0.005
 
 
 def test_keys_that_are_woken_early_time_and_again_leave_nothing_behind(queue, clock):

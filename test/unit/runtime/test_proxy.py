@@ -126,9 +126,9 @@ def test_a_stream_goes_through_the_proxy_and_closing_it_wakes_its_reader(proxied
     transport, asked, server = proxied
     stream = transport.stream("/x?watch=true", inactivity=60)
     lines = []
-    thread = threading.Thread(target=lambda: lines.extend(stream.lines()))
+    thread = threading.Thread(target=lambda: [lines.append(line) for line in stream.lines()])
     thread.start()
-    eventually(lambda: stream._reading)
+    eventually(lambda: lines)
     stream.close()
     thread.join(5)
     assert not thread.is_alive()
@@ -143,3 +143,13 @@ def test_silence_and_refusals_through_the_proxy_are_told(proxied):
     with pytest.raises(StallError):
         next(lines)
     assert transport.stream("/y", inactivity=5) == Reply(404, {"content-length": "2"}, b"{}")
+
+
+@pytest.mark.requirement("RUNTIME-43")
+def test_plain_http_request_is_sent_to_the_proxy_with_an_absolute_url(script):
+    host = "http://api.invalid:8080"
+    config = ClientConfig(host=host, make_pool=lambda _: urllib3.ProxyManager(script.url).connection_from_url(host))
+    script.reply(200, {})
+    with contextlib.closing(Transport(config, SystemClock())) as transport:
+        transport.request("GET", "/api")
+    assert (script.seen[0].target, script.seen[0].headers["Host"]) == (f"{host}/api", "api.invalid:8080")

@@ -13,7 +13,6 @@ from homelab_autoscaler.runtime.queue import (
     ExponentialLimiter,
     PriorityQueue,
     QueueShutDown,
-    RateLimitingQueue,
 )
 from homelab_autoscaler.runtime.testing import FakeClock
 
@@ -126,97 +125,6 @@ TestPriorityQueueModel.pytestmark = [pytest.mark.requirement("RUNTIME-45")]
 TestPriorityQueueModel.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 
 
-class ClassicQueueModel(RuleBasedStateMachine):
-    """A RateLimitingQueue beside a model of its table of dirty and processing keys."""
-
-    def __init__(self):
-        super().__init__()
-        self.clock = FakeClock()
-        self.queue = RateLimitingQueue(self.clock, ExponentialLimiter(1.0, 8.0))
-        self.order = []
-        self.dirty = set()
-        self.working = set()
-        self.delayed = {}
-        self.failures = Counter()
-        self.sequence = 0
-
-    def _mature(self):
-        now = self.clock.monotonic()
-        for key, _ in sorted(self.delayed.items(), key=lambda item: item[1]):
-            if self.delayed[key][0] <= now:
-                del self.delayed[key]
-                self._add(key)
-
-    def _add(self, key):
-        if key not in self.dirty:
-            self.dirty.add(key)
-            if key not in self.working:
-                self.order.append(key)
-
-    def _after(self, key, delay):
-        if delay <= 0:
-            self._add(key)
-            return
-        self.sequence += 1
-        due = (self.clock.monotonic() + delay, self.sequence)
-        if key not in self.delayed or due[0] < self.delayed[key][0]:
-            self.delayed[key] = due
-
-    @rule(key=KEYS)
-    def add(self, key):
-        self.queue.add(key)
-        self._add(key)
-
-    @rule(key=KEYS, delay=DELAYS)
-    def add_after(self, key, delay):
-        self.queue.add_after(key, delay)
-        self._after(key, delay)
-
-    @rule(key=KEYS)
-    def add_rate_limited(self, key):
-        self.queue.add_rate_limited(key)
-        self._after(key, min(8.0, 2.0 ** self.failures[key]))
-        self.failures[key] += 1
-
-    @rule(key=KEYS)
-    def forget(self, key):
-        self.queue.forget(key)
-        self.failures[key] = 0
-
-    @rule(seconds=st.sampled_from([0.25, 1.0, 4.0]))
-    def time_passes(self, seconds):
-        self.clock.step(seconds)
-
-    @precondition(lambda self: self.order)
-    @rule()
-    def get(self):
-        expected = self.order.pop(0)
-        assert self.queue.get() == expected
-        assert expected not in self.working
-        self.working.add(expected)
-        self.dirty.discard(expected)
-
-    @precondition(lambda self: self.working)
-    @rule(data=st.data())
-    def done(self, data):
-        key = data.draw(st.sampled_from(sorted(self.working)))
-        self.queue.done(key)
-        self.working.discard(key)
-        if key in self.dirty:
-            self.order.append(key)
-
-    @invariant()
-    def the_same_keys_are_ready_and_with_workers(self):
-        self._mature()
-        assert len(self.queue) == len(self.order)
-        assert set(self.queue.processing()) == self.working
-
-
-TestClassicQueueModel = ClassicQueueModel.TestCase
-TestClassicQueueModel.pytestmark = [pytest.mark.requirement("RUNTIME-45")]
-TestClassicQueueModel.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
-
-
 class Crowd(RuleBasedStateMachine):
     """Producers, workers and shutdowns in threads of their own, whatever they do and in whatever order.
 
@@ -236,7 +144,7 @@ class Crowd(RuleBasedStateMachine):
         self._open()
 
     def _open(self):
-        self.queue = self.make()
+        self.queue = PriorityQueue(SystemClock(), ExponentialLimiter(0.001, 0.01))
         self.workers = [threading.Thread(target=self._work, args=(self.queue,)) for _ in range(3)]
         for worker in self.workers:
             worker.start()
@@ -244,10 +152,9 @@ class Crowd(RuleBasedStateMachine):
     def _work(self, queue):
         while True:
             try:
-                got = queue.get()
+                key, _ = queue.get()
             except QueueShutDown:
                 return
-            key = got[0] if isinstance(got, tuple) else got
             with self.lock:
                 self.busy[key] += 1
                 if self.busy[key] > 1:
@@ -277,18 +184,13 @@ class Crowd(RuleBasedStateMachine):
             thread.start()
             self.producers.append(thread)
 
-    @rule(
-        jobs=JOBS, promised=st.sets(KEYS), closers=st.lists(st.sampled_from(["plain", "drain"]), min_size=1, max_size=3)
-    )
-    def shut_down_in_the_middle(self, jobs, promised, closers):
-        """What was added before any shutdown began is `promised`; what comes beside it may be taken or refused."""
+    @rule(jobs=JOBS, queued=st.sets(KEYS), closers=st.integers(1, 3))
+    def shut_down_in_the_middle(self, jobs, queued, closers):
         self._join_producers()
-        with self.lock:
-            self.marks = set(promised)
-        for key in promised:
+        for key in queued:
             self.queue.add(key)
         racing = [threading.Thread(target=self._produce, args=(self.queue, jobs)) for _ in range(2)]
-        racing += [threading.Thread(target=self._close, args=(self.queue, how)) for how in closers]
+        racing += [threading.Thread(target=self.queue.shut_down) for _ in range(closers)]
         for thread in racing:
             thread.start()
         for thread in (*racing, *self.workers):
@@ -297,7 +199,6 @@ class Crowd(RuleBasedStateMachine):
         self.queue.add("a")
         assert self.queue.processing() == {}
         with self.lock:
-            self.kept(promised - {key for _, key in jobs})
             self.marks = set()
         self._open()
 
@@ -327,43 +228,9 @@ class Crowd(RuleBasedStateMachine):
         assert self.overlaps == []
 
 
-class PriorityCrowd(Crowd):
-    @staticmethod
-    def make():
-        return PriorityQueue(SystemClock(), ExponentialLimiter(0.001, 0.01))
-
-    @staticmethod
-    def _close(queue, how):
-        del how  # it has no drain
-        queue.shut_down()
-
-    def kept(self, promised):
-        """Nothing is promised: its workers stop with keys left."""
-
-
-class ClassicCrowd(Crowd):
-    @staticmethod
-    def make():
-        return RateLimitingQueue(SystemClock(), ExponentialLimiter(0.001, 0.01))
-
-    @staticmethod
-    def _close(queue, how):
-        if how == "drain":
-            queue.shut_down_with_drain()
-        else:
-            queue.shut_down()
-
-    def kept(self, promised):
-        """Its workers finish what was queued."""
-        assert not self.marks & promised
-
-
 SLOW = [HealthCheck.too_slow]
-TestPriorityCrowd = PriorityCrowd.TestCase
+TestPriorityCrowd = Crowd.TestCase
 TestPriorityCrowd.pytestmark = [pytest.mark.requirement("RUNTIME-46")]
 TestPriorityCrowd.settings = settings(
     max_examples=30, stateful_step_count=12, deadline=None, suppress_health_check=SLOW
 )
-TestClassicCrowd = ClassicCrowd.TestCase
-TestClassicCrowd.pytestmark = [pytest.mark.requirement("RUNTIME-46")]
-TestClassicCrowd.settings = settings(max_examples=30, stateful_step_count=12, deadline=None, suppress_health_check=SLOW)

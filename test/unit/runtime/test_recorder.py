@@ -9,7 +9,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.meta import ObjectMeta
 from homelab_autoscaler.runtime import EventRecorder, StopSignal, TransportError
 from homelab_autoscaler.runtime.errors import ForbiddenError, NotFoundError
-from homelab_autoscaler.runtime.recorder import COMBINED_PREFIX, CoreSink, EventV1, SeriesSink
+from homelab_autoscaler.runtime.recorder import COMBINED_PREFIX, CoreSink
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
@@ -48,11 +48,11 @@ NODE = CoreNode(metadata=ObjectMeta(name="n1", uid="u2"))
 
 
 class World:
-    def __init__(self, sink=CoreSink, **options):
+    def __init__(self, **options):
         self.clock = FakeClock()
         self.api = Api()
         self.dropped = []
-        self.sink = sink(self.api, self.clock, "tester", "tester-1")
+        self.sink = CoreSink(self.api, self.clock, "tester", "tester-1")
         self.recorder = EventRecorder(self.sink, self.clock, on_dropped=self.dropped.append, **options)
         self.stop = StopSignal()
         self.thread = threading.Thread(target=self.recorder.run, args=(self.stop,))
@@ -285,75 +285,3 @@ def test_names_of_events_never_repeat(world):
         w.record(reason=f"R{number}")
     w.settled()
     assert len(w.api.stored) == 5
-
-
-# --- events.k8s.io/v1 -------------------------------------------------------------------------------------------------
-
-
-def test_the_new_form_names_controller_action_and_note(world):
-    w = world(SeriesSink).start()
-    w.record()
-    w.settled()
-    (event,) = w.api.events
-    assert event["kind_class"] is EventV1
-    assert event["apiVersion"] == "events.k8s.io/v1"
-    assert event["regarding"]["name"] == "j"
-    assert (event["note"], event["action"], event["reportingController"], event["reportingInstance"]) == (
-        "it happened",
-        "Happened",
-        "tester",
-        "tester-1",
-    )
-    assert event["eventTime"] == "2026-01-01T00:00:00.000000Z"
-    assert "series" not in event
-
-
-@pytest.mark.requirement("RUNTIME-87")
-def test_the_first_repeat_begins_a_series_and_further_ones_are_counted_in_memory(world):
-    w = world(SeriesSink).start()
-    for number in range(5):
-        w.record(f"message {number}")
-    w.settled()
-    (event,) = w.api.events
-    assert event["series"]["count"] == 2
-    assert w.api.calls == 2
-
-
-@pytest.mark.requirement("RUNTIME-87")
-def test_a_series_is_written_for_the_last_time_after_six_silent_minutes(world):
-    w = world(SeriesSink).start()
-    for _ in range(5):
-        w.record()
-    w.settled()
-    w.clock.wait_for_waiters()
-    w.clock.step(361)
-    eventually(lambda: w.api.events[0]["series"]["count"] == 5)
-    w.record()
-    eventually(lambda: len(w.api.events) == 2)
-    assert "series" not in w.api.events[1]
-
-
-@pytest.mark.requirement("RUNTIME-87")
-def test_a_lasting_series_is_refreshed_every_half_hour(world):
-    w = world(SeriesSink).start()
-    w.record()
-    w.record()
-    w.settled()
-    for _ in range(7):
-        w.clock.step(290)
-        w.record()
-        w.settled()
-    assert w.api.calls == 3
-    assert w.api.events[0]["series"]["count"] == 8
-
-
-@pytest.mark.requirement("RUNTIME-87")
-def test_a_series_whose_event_expired_begins_anew(world):
-    w = world(SeriesSink).start()
-    w.record()
-    w.settled()
-    w.api.stored.clear()
-    w.record()
-    w.settled()
-    (event,) = w.api.events
-    assert "series" not in event
