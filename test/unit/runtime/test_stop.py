@@ -1,0 +1,43 @@
+"""Tests the stop signal."""
+
+import threading
+
+from homelab_autoscaler.runtime import StopSignal
+from homelab_autoscaler.runtime.testing import FakeClock
+
+
+def test_setting_a_signal_sets_its_children_but_not_its_parent():
+    parent = StopSignal()
+    child, sibling = parent.child(), parent.child()
+    child.set()
+    assert not parent.is_set()
+    assert not sibling.is_set()
+    parent.set()
+    assert sibling.is_set()
+    assert parent.child().is_set()
+
+
+def test_wait_ends_on_timeout_or_signal():
+    clock, stop = FakeClock(), StopSignal()
+    results = []
+    thread = threading.Thread(target=lambda: results.append(stop.wait(5, clock)))
+    thread.start()
+    clock.wait_for_waiters()
+    clock.step(5)
+    thread.join(5)
+    thread = threading.Thread(target=lambda: results.append(clock.sleep(60, stop)))
+    thread.start()
+    clock.wait_for_waiters()
+    stop.set()
+    thread.join(5)
+    assert results == [False, True]
+
+
+def test_callbacks_run_once_and_can_be_unregistered():
+    stop, called = StopSignal(), []
+    stop.on_set(lambda: called.append("kept"))
+    stop.on_set(lambda: called.append("removed"))()
+    stop.set()
+    stop.set()
+    stop.on_set(lambda: called.append("late"))
+    assert called == ["kept", "late"]
