@@ -249,7 +249,8 @@ faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="-
 
 .PHONY: bench
 bench: $(TEST_ENV) ## Run the benchmarks of docs/numbers.md
-	@for script in test/bench/*.py; do echo "== $$script"; nice $(BIN)/python $$script || exit 1; done
+	@for script in test/bench/*.py; do echo "== $$script"; \
+		PYTHONPATH=test/support nice $(BIN)/python $$script || exit 1; done
 
 .PHONY: conformance
 conformance: $(TEST_ENV) ## Run an external API server test suite against the sandbox (CONFORMANCE=directory)

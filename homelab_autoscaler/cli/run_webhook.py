@@ -64,7 +64,7 @@ class AdmissionFlags:
 
 _NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - the name under which the component `notify` mounts it
 PROVIDER_SECRETS = ("ca", "server", "client")
-"""Roles of the provider's Secrets; see provider.certs."""
+"""Roles of the provider's Secrets; see runtime.certs.mutual."""
 
 
 def manager_user(client: Client, flags: AdmissionFlags) -> str:

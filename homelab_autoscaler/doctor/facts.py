@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.doctor.objects import CustomResourceDefinition
 from homelab_autoscaler.install.rights import LEASE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
-from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 from homelab_autoscaler.webhook.assemble import CONFIGURATION
 
 if TYPE_CHECKING:

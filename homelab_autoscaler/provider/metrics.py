@@ -53,6 +53,6 @@ class ProviderMetrics:
         for name, until in expiry.items():
             self._expiry.labels(name).set(until.timestamp())
 
-    def silent_connections(self, total: int) -> None:
-        """Say how many TLS connections made no call so far."""
-        self._silent.set(total)
+    def add_unused_connections(self, count: int) -> None:
+        """Count TLS connections that made no call."""
+        self._silent.inc(count)

@@ -11,38 +11,33 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+import grpc
 import structlog
-from grpclib.health.check import ServiceStatus
-from grpclib.health.service import OVERALL, Health
+from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+from grpc_reflection.v1alpha import reflection
 
-from homelab_autoscaler.provider.calls import Caller, Methods
-from homelab_autoscaler.provider.certificates import CertificateError
-from homelab_autoscaler.provider.certs import CLIENT_NAME, FileMaterial, SecretMaterial
+from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_autoscaler.provider.contact import Contact
 from homelab_autoscaler.provider.feed import Feed
 from homelab_autoscaler.provider.index import PoolIndex
 from homelab_autoscaler.provider.leader import LeaderLabel
-from homelab_autoscaler.provider.listener import GrpcServer
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.pool import Pool
-from homelab_autoscaler.provider.reflection import ReflectedHandlers
 from homelab_autoscaler.provider.scale import Scaler
-from homelab_autoscaler.provider.service import SERVICE, WAITING, CloudProviderService
-from homelab_autoscaler.provider.tls import Credentials
+from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
+from homelab_autoscaler.provider.tls import CLIENT_NAME, HANDSHAKE_TIMEOUT, ConnectionTracker, RotatingCredentials
+from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets
 from homelab_autoscaler.runtime.errors import ApiError
-from homelab_autoscaler.runtime.http import listen, parse_address
+from homelab_autoscaler.runtime.http import parse_address
 
 if TYPE_CHECKING:
-    import socket
-    from collections.abc import Callable, Mapping
     from datetime import datetime
 
-    from grpclib.const import Handler
     from prometheus_client import CollectorRegistry
 
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.provider.certs import MaterialSource
     from homelab_autoscaler.runtime.cache import Cache
+    from homelab_autoscaler.runtime.certs import MutualTlsSource
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.recorder import EventRecorder
@@ -54,6 +49,25 @@ log = structlog.get_logger(__name__)
 DEFAULT_ADDRESS: Final = ":50051"
 _SYNC_PATIENCE: Final = 120.0
 _STOP_GRACE: Final = 2.0
+MAX_REQUEST_BYTES: Final = 4 * 1024 * 1024
+MAX_CONNECTIONS: Final = 256
+MAX_CONCURRENT_CALLS: Final = 100
+# https://github.com/grpc/grpc/blob/master/include/grpc/impl/channel_arg_names.h
+_SERVER_OPTIONS: Final = {
+    # With SO_REUSEPORT, two processes could bind the same port and each receive some of the calls.
+    "grpc.so_reuseport": 0,
+    "grpc.max_receive_message_length": MAX_REQUEST_BYTES,
+    "grpc.max_concurrent_streams": MAX_CONCURRENT_CALLS,
+    # Keeps a connection flood from using up the operator's file descriptors.
+    "grpc.max_allowed_incoming_connections": MAX_CONNECTIONS,
+    "grpc.server_handshake_timeout_ms": int(HANDSHAKE_TIMEOUT * 1000),
+    "grpc.max_connection_idle_ms": 5 * 60_000,
+    # Clients must reconnect, so a certificate that has expired or whose CA was replaced loses its access.
+    "grpc.max_connection_age_ms": 60 * 60_000,
+    "grpc.max_connection_age_grace_ms": 60_000,
+    "grpc.keepalive_time_ms": 60_000,
+    "grpc.keepalive_timeout_ms": 20_000,
+}
 
 
 class ProviderError(Exception):
@@ -72,7 +86,7 @@ class ProviderOptions:
         hosts: further DNS names and IP addresses under which the provider is dialled.
         certificate, key, client_authority: PEM files, instead of an own authority; all three or none.
         clients: names of client certificates that may call. With files and none given: all of the authority.
-        threads: calls at once that wait for the API server; all others are answered from memory.
+        threads: Maximum number of worker threads. They are started on demand.
         answer_within: seconds for a writing call; the autoscaler waits five by default.
         certificate_check: seconds between two looks at the certificates.
         watching: the manager only watches: no machine is switched.
@@ -87,7 +101,7 @@ class ProviderOptions:
     key: str | None = None
     client_authority: str | None = None
     clients: tuple[str, ...] | None = None
-    threads: int = 8
+    threads: int = 32
     answer_within: float = 4.0
     certificate_check: float = 3600.0
     watching: bool = False
@@ -140,17 +154,13 @@ class ProviderServer:
         self._recorder = recorder
         self._feed = Feed(cache, self.index, namespace)
         self._metrics = ProviderMetrics(registry)
-        self._source = None if options.plaintext else self._material_source()
-        self._credentials: Credentials | None = None
+        self._source = None if options.plaintext else self._certificate_source()
+        self._credentials: RotatingCredentials | None = None
+        self._connections = ConnectionTracker(clock)
         self._expiry: dict[str, datetime] = {}
         self._serving = threading.Event()
-        self._server: GrpcServer | None = None
-        self._health = ServiceStatus()
-
-    @property
-    def port(self) -> int:
-        """The port that is listened on, 0 before that."""
-        return 0 if self._server is None else self._server.port
+        self.port = 0
+        """The port that the server listens on, or 0 before it has started."""
 
     def expiry(self) -> dict[str, datetime]:
         """Role and end of each certificate in use; none before the start, and without TLS."""
@@ -170,29 +180,31 @@ class ProviderServer:
             if stop.is_set():
                 return
             raise ProviderError(f"the pool could not be read within {_SYNC_PATIENCE:.0f} s: see the log of the cache")
-        # Its threads begin with the first call that waits.
-        pool = ThreadPoolExecutor(self.options.threads, thread_name_prefix="provider-call")
-        credentials = self._credentials_now()
-        self._server = server = GrpcServer(
-            self._listen(), self._services(pool), credentials, self._metrics.silent_connections
+        executor = ThreadPoolExecutor(self.options.threads, thread_name_prefix="provider-call")
+        server = grpc.server(
+            executor, options=list(_SERVER_OPTIONS.items()), maximum_concurrent_rpcs=MAX_CONCURRENT_CALLS
         )
+        health_service = self._add_services(server)
+        self.port = self._bind(server)
         server.start()
-        self.label.claim()
-        server.call_soon(lambda: self._health.set(True))
-        log.info("serving the autoscaler", address=self.options.address, port=server.port, tls=credentials is not None)
-        self._serving.set()
         try:
-            while not self._clock.sleep(self.options.certificate_check, stop):
-                self.renew_certificates()
+            self.label.claim()
+            for name in (health.OVERALL_HEALTH, SERVICE_NAME):
+                health_service.set(name, health_pb2.HealthCheckResponse.SERVING)
+            tls = not self.options.plaintext
+            log.info("serving the autoscaler", address=self.options.address, port=self.port, tls=tls)
+            self._serving.set()
+            self._maintain_tls(stop)
         finally:
             self._serving.clear()
-            server.call_soon(lambda: self._health.set(False))
+            health_service.enter_graceful_shutdown()
             self.label.clear()
-            server.stop(_STOP_GRACE)
-            pool.shutdown(wait=False)
+            # A handler that is still running delays the stop event beyond the grace period.
+            server.stop(_STOP_GRACE).wait(_STOP_GRACE + 1)
+            executor.shutdown(wait=False)
 
-    def _services(self, pool: ThreadPoolExecutor) -> Callable[[Caller], dict[str, Handler]]:
-        """What is served to a caller: the autoscaler's calls, health and reflection."""
+    def _add_services(self, server: grpc.Server) -> health.HealthServicer:
+        """Register the provider, health and reflection services, and return the health service."""
         clients = self.options.clients
         if clients is None:
             clients = () if self.options.certificate or self.options.plaintext else (CLIENT_NAME,)
@@ -203,16 +215,38 @@ class ProviderServer:
             self._metrics,
             self._complain,
             clock=self._clock,
+            connections=self._connections,
             allowed=clients,
             answer_within=self.options.answer_within,
             heard=self.contact.heard,
         )
-        methods = Methods(SERVICE, service, pool, WAITING)
-        ours = _Named(methods.table(Caller("")))
-        health = Health({ours: [self._health], OVERALL: [self._health]})
-        return lambda caller: ReflectedHandlers({**methods.table(caller), **health.__mapping__()}, [ours, health])
+        pb_grpc.add_CloudProviderServicer_to_server(service, server)  # type: ignore[no-untyped-call]  # generated
+        health_service = health.HealthServicer()
+        health_pb2_grpc.add_HealthServicer_to_server(health_service, server)
+        reflection.enable_server_reflection((SERVICE_NAME, health.SERVICE_NAME, reflection.SERVICE_NAME), server)
+        return health_service
 
-    def _credentials_now(self) -> Credentials | None:
+    def _bind(self, server: grpc.Server) -> int:
+        """Load the certificates, bind the address and return the port."""
+        address = self.options.address
+        try:
+            host, port = parse_address(address)
+        except ValueError as error:
+            raise ProviderError(str(error)) from error
+        # grpcio needs a host. With "[::]" it serves IPv4 and IPv6, or only IPv4 if the node has no IPv6.
+        target = address if host else f"[::]:{port}"
+        credentials = self._load_credentials()
+        try:
+            if credentials is None:
+                return server.add_insecure_port(target)
+            return server.add_secure_port(target, credentials)
+        except RuntimeError as error:
+            raise ProviderError(
+                f"cannot listen on {address} for the autoscaler: the address is in use or is not this machine's; "
+                f"choose another provider address ({error})"
+            ) from error
+
+    def _load_credentials(self) -> grpc.ServerCredentials | None:
         address = self.options.address
         if self._source is None:
             log.warning(
@@ -222,56 +256,54 @@ class ProviderServer:
             )
             return None
         try:
-            self._credentials = Credentials(self._source.load())
+            bundle = self._source.load()
         except (CertificateError, ApiError) as error:
             raise ProviderError(f"no usable certificate for the autoscaler's port {address}: {error}") from error
-        self._expiry = self._credentials.material.expiry
+        self._credentials = RotatingCredentials(bundle, self._connections)
+        self._expiry = bundle.expiry
         self._metrics.certificates(self._expiry)
-        return self._credentials
+        return self._credentials.for_server()
 
-    def _listen(self) -> list[socket.socket]:
-        address = self.options.address
-        try:
-            return listen(*parse_address(address))
-        except ValueError as error:
-            raise ProviderError(str(error)) from error
-        except OSError as error:
-            raise ProviderError(
-                f"cannot listen on {address} for the autoscaler: the address is in use or is not this machine's; "
-                f"choose another provider address ({error})"
-            ) from error
+    def _maintain_tls(self, stop: StopSignal) -> None:
+        """Report failed connections and renew certificates until stopped."""
+        interval = self.options.certificate_check
+        next_renewal = self._clock.monotonic() + interval
+        while not self._clock.sleep(min(HANDSHAKE_TIMEOUT, interval), stop):
+            if unused := self._connections.pop_unused():
+                self._metrics.add_unused_connections(unused)
+                log.warning(
+                    "TLS connections came to nothing: the client showed no certificate of this provider's authority, "
+                    "does not trust the provider's, or only probed the port. Cluster Autoscaler needs cert, key and "
+                    "cacert of the client Secret in its cloud-config",
+                    connections=unused,
+                )
+            if self._clock.monotonic() >= next_renewal:
+                next_renewal = self._clock.monotonic() + interval
+                self.renew_certificates()
 
     def renew_certificates(self) -> None:
-        """Take up renewed certificates for new connections; a failure keeps the present ones."""
+        """Reload the certificates for new connections. On failure, keep the current ones."""
         if self._source is None or self._credentials is None:
             return
         try:
-            material = self._source.load()
-            renewed = self._credentials.renew(material)
+            bundle = self._source.load()
         except (CertificateError, ApiError) as error:
             log.exception("the provider's certificates could not be checked; the present ones stay", error=str(error))
             return
-        if renewed:
+        if self._credentials.update(bundle):
             log.info("certificate renewed for new connections")
-        self._expiry = material.expiry
+        self._expiry = bundle.expiry
         self._metrics.certificates(self._expiry)
 
-    def _material_source(self) -> MaterialSource:
+    def _certificate_source(self) -> MutualTlsSource:
         options = self.options
         if options.certificate and options.key and options.client_authority:
-            return FileMaterial(options.certificate, options.key, options.client_authority)
-        return SecretMaterial(self._client, self._clock, options.secrets_namespace, options.service, options.hosts)
+            return MutualTlsFiles(options.certificate, options.key, options.client_authority)
+        namespace = options.secrets_namespace
+        return MutualTlsSecrets(
+            self._client, self._clock, namespace, options.service, options.hosts, client_name=CLIENT_NAME
+        )
 
     def _complain(self, group: Group, reason: str, text: str) -> None:
         if self._recorder is not None:
             self._recorder.event(group, "Warning", reason, text)
-
-
-@dataclass(frozen=True, eq=False)
-class _Named:
-    """The service as grpclib's health and reflection know one: they take its name from its paths."""
-
-    table: Mapping[str, Handler]
-
-    def __mapping__(self) -> Mapping[str, Handler]:
-        return self.table

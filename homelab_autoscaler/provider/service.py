@@ -6,6 +6,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
 
+import grpc
 import structlog
 from google.protobuf.any_pb2 import Any as AnyMessage
 
@@ -19,7 +20,7 @@ from homelab_autoscaler.provider.pool import NodeRef
 from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import api_failure
 from homelab_autoscaler.provider.template import template_node
-from homelab_autoscaler.provider.tls import admitted
+from homelab_autoscaler.provider.tls import client_names
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
@@ -28,10 +29,10 @@ if TYPE_CHECKING:
 
     from google.protobuf.message import Message
 
-    from homelab_autoscaler.provider.calls import Call
     from homelab_autoscaler.provider.metrics import ProviderMetrics
     from homelab_autoscaler.provider.pool import Pool
     from homelab_autoscaler.provider.scale import Scaler
+    from homelab_autoscaler.provider.tls import ConnectionTracker
     from homelab_autoscaler.provider.view import GroupView, Instance
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
@@ -39,9 +40,7 @@ if TYPE_CHECKING:
 M = TypeVar("M", bound="Message")
 log = structlog.get_logger(__name__)
 
-SERVICE: Final = pb.DESCRIPTOR.services_by_name["CloudProvider"]
-WAITING: Final = frozenset({"Refresh", "NodeGroupIncreaseSize", "NodeGroupDeleteNodes", "NodeGroupDecreaseTargetSize"})
-"""The calls that ask the API server; every other is answered from memory."""
+SERVICE_NAME: Final[str] = pb.DESCRIPTOR.services_by_name["CloudProvider"].full_name
 ERROR_CLASS_OTHER: Final = 99
 _SECONDS_PER_HOUR: Final = 3600.0
 
@@ -67,6 +66,7 @@ class CloudProviderService:
         metrics: told of every call.
         complain: told of refused increases and deletions.
         clock: for time limits.
+        connections: Records the peer of every call.
         allowed: names of clients that may call; empty: any that the authority vouches for.
         answer_within: seconds for a writing call; the autoscaler waits five.
         heard: told when a caller that may call begins a loop.
@@ -81,6 +81,7 @@ class CloudProviderService:
         complain: Complain,
         *,
         clock: Clock,
+        connections: ConnectionTracker,
         allowed: Collection[str] = (),
         answer_within: float = 4.0,
         heard: Callable[[], None] = lambda: None,
@@ -91,6 +92,7 @@ class CloudProviderService:
         self._metrics = metrics
         self._complain = complain
         self._clock = clock
+        self._connections = connections
         self._allowed = frozenset(allowed)
         self._answer_within = answer_within
         self._heard = heard
@@ -99,7 +101,7 @@ class CloudProviderService:
 
     # --- groups and nodes ---------------------------------------------------------------------------------------
 
-    def Refresh(self, _request: pb.RefreshRequest, call: Call) -> pb.RefreshResponse:
+    def Refresh(self, _request: pb.RefreshRequest, context: grpc.ServicerContext) -> pb.RefreshResponse:
         """Check that the API server answers, and settle what time alone changes."""
 
         def answer() -> pb.RefreshResponse:
@@ -115,43 +117,49 @@ class CloudProviderService:
             self._forget_groups()
             return pb.RefreshResponse()
 
-        return self._respond("Refresh", call, answer)
+        return self._respond("Refresh", context, answer)
 
-    def NodeGroups(self, _request: pb.NodeGroupsRequest, call: Call) -> pb.NodeGroupsResponse:
+    def NodeGroups(self, _request: pb.NodeGroupsRequest, context: grpc.ServicerContext) -> pb.NodeGroupsResponse:
         """Every group with its present limits."""
         return self._respond(
             "NodeGroups",
-            call,
+            context,
             lambda: pb.NodeGroupsResponse(nodeGroups=[self._group(v) for v in self._pool.views()]),
         )
 
-    def NodeGroupForNode(self, request: pb.NodeGroupForNodeRequest, call: Call) -> pb.NodeGroupForNodeResponse:
+    def NodeGroupForNode(
+        self, request: pb.NodeGroupForNodeRequest, context: grpc.ServicerContext
+    ) -> pb.NodeGroupForNodeResponse:
         """The group of a node or instance; an empty id when it is none of the autoscaler's business."""
 
         def answer() -> pb.NodeGroupForNodeResponse:
             view = self._pool.group_of(_ref(request.node))
             return pb.NodeGroupForNodeResponse(nodeGroup=self._group(view) if view is not None else pb.NodeGroup())
 
-        return self._respond("NodeGroupForNode", call, answer)
+        return self._respond("NodeGroupForNode", context, answer)
 
-    def NodeGroupTargetSize(self, request: pb.NodeGroupTargetSizeRequest, call: Call) -> pb.NodeGroupTargetSizeResponse:
+    def NodeGroupTargetSize(
+        self, request: pb.NodeGroupTargetSizeRequest, context: grpc.ServicerContext
+    ) -> pb.NodeGroupTargetSizeResponse:
         """How many machines are wanted."""
         return self._respond(
             "NodeGroupTargetSize",
-            call,
+            context,
             lambda: pb.NodeGroupTargetSizeResponse(targetSize=self._pool.view(request.id).target),
         )
 
-    def NodeGroupNodes(self, request: pb.NodeGroupNodesRequest, call: Call) -> pb.NodeGroupNodesResponse:
+    def NodeGroupNodes(
+        self, request: pb.NodeGroupNodesRequest, context: grpc.ServicerContext
+    ) -> pb.NodeGroupNodesResponse:
         """Every machine that counts, and boots that failed."""
         return self._respond(
             "NodeGroupNodes",
-            call,
+            context,
             lambda: pb.NodeGroupNodesResponse(instances=[_instance(i) for i in self._pool.view(request.id).instances]),
         )
 
     def NodeGroupTemplateNodeInfo(
-        self, request: pb.NodeGroupTemplateNodeInfoRequest, call: Call
+        self, request: pb.NodeGroupTemplateNodeInfoRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupTemplateNodeInfoResponse:
         """The node that a machine of the group will be, in the old field and in the new one."""
 
@@ -165,10 +173,10 @@ class CloudProviderService:
                 self._templates[view.id] = known
             return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=known[1], nodeBytes=known[1])
 
-        return self._respond("NodeGroupTemplateNodeInfo", call, answer)
+        return self._respond("NodeGroupTemplateNodeInfo", context, answer)
 
     def NodeGroupGetOptions(
-        self, request: pb.NodeGroupAutoscalingOptionsRequest, call: Call
+        self, request: pb.NodeGroupAutoscalingOptionsRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupAutoscalingOptionsResponse:
         """The group's options, all of them; unimplemented when it sets none."""
 
@@ -179,26 +187,26 @@ class CloudProviderService:
             defaults = request.defaults if request.HasField("defaults") else None
             return pb.NodeGroupAutoscalingOptionsResponse(nodeGroupAutoscalingOptions=options(group, defaults))
 
-        return self._respond("NodeGroupGetOptions", call, answer)
+        return self._respond("NodeGroupGetOptions", context, answer)
 
     # --- scaling ------------------------------------------------------------------------------------------------
 
     def NodeGroupIncreaseSize(
-        self, request: pb.NodeGroupIncreaseSizeRequest, call: Call
+        self, request: pb.NodeGroupIncreaseSizeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupIncreaseSizeResponse:
         """Claim that many machines more, or none."""
 
         def answer() -> pb.NodeGroupIncreaseSizeResponse:
-            left = call.time_remaining()
-            within = self._answer_within if left is None else min(self._answer_within, left * 0.8)
+            # Without a deadline, grpcio reports a very large number of seconds.
+            within = min(self._answer_within, context.time_remaining() * 0.8)
             with _Complaint(self, request.id, SCALE_UP_REFUSED):
-                self._scaler.increase(request.id, request.delta, alive=call.is_active, within=within)
+                self._scaler.increase(request.id, request.delta, alive=context.is_active, within=within)
             return pb.NodeGroupIncreaseSizeResponse()
 
-        return self._respond("NodeGroupIncreaseSize", call, answer)
+        return self._respond("NodeGroupIncreaseSize", context, answer)
 
     def NodeGroupDeleteNodes(
-        self, request: pb.NodeGroupDeleteNodesRequest, call: Call
+        self, request: pb.NodeGroupDeleteNodesRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupDeleteNodesResponse:
         """Give these machines back."""
 
@@ -209,10 +217,10 @@ class CloudProviderService:
                 self._scaler.delete(request.id, [_ref(node) for node in request.nodes], told=kept)
             return pb.NodeGroupDeleteNodesResponse()
 
-        return self._respond("NodeGroupDeleteNodes", call, answer)
+        return self._respond("NodeGroupDeleteNodes", context, answer)
 
     def NodeGroupDecreaseTargetSize(
-        self, request: pb.NodeGroupDecreaseTargetSizeRequest, call: Call
+        self, request: pb.NodeGroupDecreaseTargetSizeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupDecreaseTargetSizeResponse:
         """Withdraw requests that no machine has met."""
 
@@ -222,11 +230,13 @@ class CloudProviderService:
                 self._scaler.decrease(request.id, request.delta)
             return pb.NodeGroupDecreaseTargetSizeResponse()
 
-        return self._respond("NodeGroupDecreaseTargetSize", call, answer)
+        return self._respond("NodeGroupDecreaseTargetSize", context, answer)
 
     # --- prices, GPUs, the end ----------------------------------------------------------------------------------
 
-    def PricingNodePrice(self, request: pb.PricingNodePriceRequest, call: Call) -> pb.PricingNodePriceResponse:
+    def PricingNodePrice(
+        self, request: pb.PricingNodePriceRequest, context: grpc.ServicerContext
+    ) -> pb.PricingNodePriceResponse:
         """What a node costs for a time."""
 
         def answer() -> pb.PricingNodePriceResponse:
@@ -234,33 +244,35 @@ class CloudProviderService:
             price = node_price(self._pool.views(), node.name, dict(node.labels), _hours(request))
             return pb.PricingNodePriceResponse(price=price)
 
-        return self._respond("PricingNodePrice", call, answer)
+        return self._respond("PricingNodePrice", context, answer)
 
-    def PricingPodPrice(self, request: pb.PricingPodPriceRequest, call: Call) -> pb.PricingPodPriceResponse:
+    def PricingPodPrice(
+        self, request: pb.PricingPodPriceRequest, context: grpc.ServicerContext
+    ) -> pb.PricingPodPriceResponse:
         """What a pod costs for a time."""
         return self._respond(
             "PricingPodPrice",
-            call,
+            context,
             lambda: pb.PricingPodPriceResponse(price=pod_price(self._pool.views(), _hours(request))),
         )
 
-    def GPULabel(self, _request: pb.GPULabelRequest, call: Call) -> pb.GPULabelResponse:
+    def GPULabel(self, _request: pb.GPULabelRequest, context: grpc.ServicerContext) -> pb.GPULabelResponse:
         """The label of nodes with a GPU, from the groups' templates."""
-        return self._respond("GPULabel", call, lambda: pb.GPULabelResponse(label=gpu_label(self._groups())))
+        return self._respond("GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._groups())))
 
     def GetAvailableGPUTypes(
-        self, _request: pb.GetAvailableGPUTypesRequest, call: Call
+        self, _request: pb.GetAvailableGPUTypesRequest, context: grpc.ServicerContext
     ) -> pb.GetAvailableGPUTypesResponse:
         """The kinds of GPU; only the keys mean something."""
 
         def answer() -> pb.GetAvailableGPUTypesResponse:
             return pb.GetAvailableGPUTypesResponse(gpuTypes={kind: AnyMessage() for kind in gpu_types(self._groups())})
 
-        return self._respond("GetAvailableGPUTypes", call, answer)
+        return self._respond("GetAvailableGPUTypes", context, answer)
 
-    def Cleanup(self, _request: pb.CleanupRequest, call: Call) -> pb.CleanupResponse:
+    def Cleanup(self, _request: pb.CleanupRequest, context: grpc.ServicerContext) -> pb.CleanupResponse:
         """The autoscaler is stopping, as it often does: no machine is touched."""
-        return self._respond("Cleanup", call, pb.CleanupResponse)
+        return self._respond("Cleanup", context, pb.CleanupResponse)
 
     # --- inside -------------------------------------------------------------------------------------------------
 
@@ -305,40 +317,39 @@ class CloudProviderService:
                     index.remove(known, confirmed=False)
                 index.put(found, confirmed=False)
 
-    def _respond(self, method: str, call: Call, answer: Callable[[], M]) -> M:
-        """The answer.
-
-        Raises:
-            CallError: with the status that the caller gets.
-        """
+    def _respond(self, method: str, context: grpc.ServicerContext, answer: Callable[[], M]) -> M:
+        """Authorize the client, run `answer`, record metrics and convert errors to gRPC status codes."""
         started = time.perf_counter()
         code = "OK"
         try:
-            self._admit(method, call)
+            self._connections.record_call(context.peer())
+            self._authorize(method, context)
             return answer()
-        except CallError as error:
-            code = error.cause.name
-            level = log.debug if error.cause is Cause.UNIMPLEMENTED else log.warning
-            level("call refused", method=method, code=code, why=error.text)
-            raise
-        except ApiError as error:
-            failure = api_failure(method, error)
+        except Exception as error:  # noqa: BLE001 - grpcio would send the exception text to the client
+            failure = _log_failure(method, error)
             code = failure.cause.name
-            log.warning("call failed", method=method, code=code, why=failure.text)
-            raise failure from error
-        except Exception as error:
-            code = Cause.INTERNAL.name
-            log.exception("call failed by a fault of ours", method=method)
-            text = f"{method}: a fault in the provider, see the manager's log"
-            raise CallError(Cause.INTERNAL, text) from error
+            context.abort(grpc.StatusCode[code], failure.text)
         finally:
             self._metrics.called(method, code, time.perf_counter() - started)
 
-    def _admit(self, method: str, call: Call) -> None:
-        caller = call.caller
-        if not admitted(caller.names, self._allowed):
-            log.warning("client turned away", method=method, peer=caller.peer, may_call=sorted(self._allowed))
+    def _authorize(self, method: str, context: grpc.ServicerContext) -> None:
+        if self._allowed and self._allowed.isdisjoint(client_names(context)):
+            log.warning("client turned away", method=method, peer=context.peer(), may_call=sorted(self._allowed))
             raise CallError(Cause.PERMISSION_DENIED, f"this client's certificate is not for {sorted(self._allowed)}")
+
+
+def _log_failure(method: str, error: Exception) -> CallError:
+    """Log a failed call and return the error to send to the client."""
+    if isinstance(error, CallError):
+        level = log.debug if error.cause is Cause.UNIMPLEMENTED else log.warning
+        level("call refused", method=method, code=error.cause.name, why=error.text)
+        return error
+    if isinstance(error, ApiError):
+        failure = api_failure(method, error)
+        log.warning("call failed", method=method, code=failure.cause.name, why=failure.text)
+        return failure
+    log.error("call failed by a fault of ours", method=method, exc_info=error)
+    return CallError(Cause.INTERNAL, f"{method}: a fault in the provider, see the manager's log")
 
 
 class _Complaint:

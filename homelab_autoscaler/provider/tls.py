@@ -1,123 +1,112 @@
-"""TLS of the gRPC server: present certificates, and a word in the log about clients that are turned away.
+"""Mutual TLS for the gRPC server: certificate rotation, client identity and reporting of failed connections.
 
-Source: the contract's section 6. Anyone who can reach the port can switch machines off, so a client must show a
-certificate of our authority and be who it may be.
+A client of this port can power machines off. It must present a certificate from the trusted CA with an allowed name.
 """
 
 from __future__ import annotations
 
-import ssl
-from collections import Counter
-from typing import TYPE_CHECKING, Any, Final
+import threading
+from collections import deque
+from typing import TYPE_CHECKING, Final, cast
 
-import structlog
-
-from homelab_autoscaler.provider.certificates import CertificateError
-from homelab_autoscaler.runtime.http import load_pair
+import grpc
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Iterable, Mapping
 
-    from homelab_autoscaler.provider.certs import Material
+    from homelab_autoscaler.runtime.certs import MutualTlsBundle
+    from homelab_autoscaler.runtime.clock import Clock
 
-log = structlog.get_logger(__name__)
-
-REPORT_AFTER: Final = 5.0
-"""Seconds for which connections that came to nothing are counted before the log tells of them in one line."""
-NO_CALL: Final = "closed without a call"
-
-
-class SilentConnections:
-    """Connections that never got as far as a call: turned away, given up, or probes. Of the server's own thread."""
-
-    def __init__(self) -> None:
-        self.total = 0
-        self._untold: Counter[str] = Counter()
-
-    @property
-    def untold(self) -> int:
-        """How many the log was not told of."""
-        return self._untold.total()
-
-    def add(self, why: str) -> None:
-        """One more."""
-        self.total += 1
-        self._untold[why] += 1
-
-    def report(self) -> int:
-        """Log what was not told yet; how many there were."""
-        found, self._untold = self._untold, Counter()
-        if found:
-            log.warning(
-                "TLS connections came to nothing: the client showed no certificate of this provider's authority, does "
-                "not trust the provider's, or only probed the port. Cluster Autoscaler needs cert, key and cacert of "
-                "the client Secret in its cloud-config",
-                connections=found.total(),
-                why=dict(found.most_common(3)),
-            )
-        return found.total()
+CLIENT_NAME: Final = "cluster-autoscaler"
+"""Common name of the client certificate that the operator issues. By default, no other client is allowed."""
+HANDSHAKE_TIMEOUT: Final = 10.0
+"""Seconds."""
+_MAX_KNOWN_PEERS: Final = 1024
 
 
-class Credentials:
-    """What new connections are offered; it can be replaced while serving, and open connections stay as they are.
+class ConnectionTracker:
+    """Counts TLS connections that never made a provider call. Thread-safe.
 
-    Args:
-        material: the first certificate and the authority of clients.
-
-    Raises:
-        CertificateError: the ssl module cannot use it.
+    grpcio has no callback for failed handshakes. The count is the number of handshakes that started, minus the number
+    of distinct peer addresses (with port) from which a call arrived.
     """
 
-    def __init__(self, material: Material) -> None:
-        self.material = material
-        self.context = server_context(material)
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._lock = threading.Lock()
+        self._handshake_times: deque[float] = deque()
+        self._peers: dict[str, None] = {}  # An ordered set, oldest first.
 
-    def renew(self, material: Material) -> bool:
-        """Offer other material from the next connection on; False if it is what is offered already.
+    def record_handshake(self) -> None:
+        """Record that a client has connected."""
+        with self._lock:
+            self._handshake_times.append(self._clock.monotonic())
 
-        Raises:
-            CertificateError: it cannot be used; the present one stays.
-        """
-        before = self.material
-        if (before.server, before.client_authority) != (material.server, material.client_authority):
-            self.context = server_context(material)
-            self.material = material
-            return True
-        self.material = material
-        return False
+    def record_call(self, peer: str) -> None:
+        """Record a call. The first call from a peer accounts for the most recent handshake."""
+        with self._lock:
+            if peer in self._peers:
+                return
+            self._peers[peer] = None
+            if len(self._peers) > _MAX_KNOWN_PEERS:
+                del self._peers[next(iter(self._peers))]
+            if self._handshake_times:
+                self._handshake_times.pop()
 
-
-def server_context(material: Material) -> ssl.SSLContext:
-    """HTTP/2 over TLS 1.2 or newer, for clients with a certificate of the authority.
-
-    Raises:
-        CertificateError: the ssl module cannot use the material.
-    """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.verify_mode = ssl.CERT_REQUIRED
-    # What the authority's file names is trusted as it stands, also if it is signed by another authority itself.
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    # HTTP/2 forbids renegotiation. A resumed session would outlive the authority that let its client in.
-    context.options |= ssl.OP_NO_RENEGOTIATION | ssl.OP_NO_TICKET | ssl.OP_NO_COMPRESSION
-    context.num_tickets = 0
-    context.set_alpn_protocols(["h2"])
-    try:
-        load_pair(context, material.server.certificate, material.server.key)
-        context.load_verify_locations(cadata=material.client_authority.decode("ascii", "replace"))
-    except (OSError, ValueError) as error:
-        raise CertificateError(f"not usable for TLS: {error}") from error
-    return context
+    def pop_unused(self) -> int:
+        """Return and forget the number of connections that made no call within the handshake timeout."""
+        cutoff = self._clock.monotonic() - HANDSHAKE_TIMEOUT
+        count = 0
+        with self._lock:
+            while self._handshake_times and self._handshake_times[0] <= cutoff:
+                self._handshake_times.popleft()
+                count += 1
+        return count
 
 
-def identities(certificate: Mapping[str, Any] | None) -> frozenset[str]:
-    """The names in a client's verified certificate, as `getpeercert` gives it; none on a plaintext connection."""
-    if not certificate:
-        return frozenset()
-    subject = {value for part in certificate.get("subject", ()) for key, value in part if key == "commonName"}
-    return frozenset(subject | {value for _, value in certificate.get("subjectAltName", ())})
+class RotatingCredentials:
+    """Server credentials whose certificates can be replaced while the server runs. Open connections are unaffected."""
+
+    def __init__(self, bundle: MutualTlsBundle, connections: ConnectionTracker) -> None:
+        self._connections = connections
+        self._lock = threading.Lock()
+        self._bundle = bundle
+        self._pending: grpc.ServerCertificateConfiguration | None = None
+
+    def update(self, bundle: MutualTlsBundle) -> bool:
+        """Use `bundle` for new connections. Return False if its certificates are already in use."""
+        with self._lock:
+            changed = (bundle.server, bundle.client_ca) != (self._bundle.server, self._bundle.client_ca)
+            if changed:
+                self._bundle, self._pending = bundle, _configuration(bundle)
+            return changed
+
+    def for_server(self) -> grpc.ServerCredentials:
+        """Return credentials for `add_secure_port` that require and verify a client certificate."""
+        return grpc.dynamic_ssl_server_credentials(
+            _configuration(self._bundle),
+            self._fetch_configuration,  # type: ignore[arg-type]  # The stubs omit None, which means "unchanged".
+            require_client_authentication=True,
+        )
+
+    def _fetch_configuration(self) -> grpc.ServerCertificateConfiguration | None:
+        """Return the new configuration, if there is one. grpcio calls this before every handshake."""
+        self._connections.record_handshake()
+        with self._lock:
+            pending, self._pending = self._pending, None
+        return pending
 
 
-def admitted(names: frozenset[str], allowed: Collection[str]) -> bool:
-    """Whether the client may call; with no allowed names, every certificate of the authority is enough."""
-    return not allowed or not names.isdisjoint(allowed)
+def client_names(context: grpc.ServicerContext) -> set[str]:
+    """Return the common name and alternative names of the verified client certificate. Empty without TLS."""
+    properties = cast("Mapping[str, Iterable[bytes]]", context.auth_context())  # The stubs declare single values.
+    return {
+        value.decode("utf-8", "replace")
+        for key in ("x509_common_name", "x509_subject_alternative_name")
+        for value in properties.get(key, ())
+    }
+
+
+def _configuration(bundle: MutualTlsBundle) -> grpc.ServerCertificateConfiguration:
+    pair = (bundle.server.key, bundle.server.certificate)
+    return grpc.ssl_server_certificate_configuration([pair], root_certificates=bundle.client_ca)

@@ -1,7 +1,7 @@
 """Latency of the provider's calls over loopback with mTLS, at 10, 100 and 1,000 slots in 20 groups.
 
-Run: python test/bench/bench_provider.py [slots ...]. The client is a process of its own, so that the two do not share
-one interpreter lock; it calls one after another, as the autoscaler mostly does. Prints a table; asserts nothing.
+Run: PYTHONPATH=test/support python test/bench/bench_provider.py [slots ...]. The client runs in its own process, so
+that it does not share the GIL with the server. Like the autoscaler, it makes one call at a time. Prints a table.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ import time
 from pathlib import Path
 
 import grpc
+from memory_store import MemoryStore
+from provider_harness import NAMESPACE, serve
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Secret
@@ -22,9 +24,6 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.names import placeholder_id
-from homelab_autoscaler.claim.testing import MemoryStore
-from homelab_autoscaler.provider.testing import serve
-from homelab_autoscaler.provider.testing.harness import NAMESPACE
 from homelab_autoscaler.runtime.clock import SystemClock
 
 GROUPS = 20

@@ -42,7 +42,7 @@ import ast, importlib, pathlib, sysconfig
 
 packages = pathlib.Path(sysconfig.get_path("purelib"))
 for path in packages.glob("homelab_*/**/*.py"):
-    if path.parent.name == "testing" or path.stem.endswith("_pb2_grpc"):  # for tests and clients, which bring grpcio
+    if path.parent.name == "testing":
         continue
     name = ".".join(path.relative_to(packages).with_suffix("").parts)
     module = importlib.import_module(name.removesuffix(".__init__"))

@@ -6,12 +6,12 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from lab.objects import Builders
+from memory_store import MemoryStore
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import Node, NodeClaim
-from homelab_autoscaler.claim.testing import MemoryStore
 from homelab_autoscaler.settings import Settings
 
 NOON = datetime(2026, 3, 4, 12, 0, 0, tzinfo=UTC)

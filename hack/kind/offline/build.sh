@@ -87,8 +87,6 @@ build_node() {
 build_autoscaler() {
   local container
   container=$(buildah from localhost/homelab-autoscaler:e2e)
-  # The operator's image lacks grpcio, so copy the locked version from the virtual environment.
-  buildah copy --quiet "$container" "$("$python" -c 'import grpc; print(*grpc.__path__)')" /simulation/grpc
   buildah copy --quiet "$container" sandbox/kube_sandbox /simulation/kube_sandbox
   buildah copy --quiet "$container" simulation/homelab_simulation /simulation/homelab_simulation
   buildah copy --quiet "$container" "$here/cluster_autoscaler.py" /cluster-autoscaler

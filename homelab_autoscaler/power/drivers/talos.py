@@ -6,17 +6,14 @@ Source: Talos' machine.proto and its documentation of endpoints and nodes.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import socket
 import ssl
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
+import grpc
 from google.protobuf.empty_pb2 import Empty
-from grpclib.client import Channel, UnaryUnaryMethod
-from grpclib.const import Status
-from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
 
 from homelab_api.drivers import Talos
 from homelab_api.externalgrpc.talos_pb2 import ShutdownRequest
@@ -31,6 +28,7 @@ from homelab_autoscaler.power.driver import (
     Tools,
     UnprovenError,
 )
+from homelab_autoscaler.power.tls_tunnel import ConnectionLostError, unary_call
 from homelab_autoscaler.power.trust import trusting
 
 if TYPE_CHECKING:
@@ -42,7 +40,8 @@ _PORT: Final = 50000
 _CONNECT: Final = 10.0
 _TIME: Final = 10.0
 _SERVICE: Final = "/machine.MachineService"
-_NO_RIGHT: Final = frozenset({Status.PERMISSION_DENIED, Status.UNAUTHENTICATED})
+_NO_RIGHT: Final = frozenset({grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED})
+_NO_ANSWER: Final = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED})
 
 
 class TalosDriver(Driver):
@@ -55,7 +54,6 @@ class TalosDriver(Driver):
         super().__init__(settings, tools)
         self._settings = settings
         self._trust = _mutual(settings.secret_name, tools)
-        self._loop = asyncio.Runner()
 
     def read(self) -> Says:
         """Whether the machine's API answers. One that still takes connections hangs, and is not silent."""
@@ -71,10 +69,6 @@ class TalosDriver(Driver):
         """Shut it down. Its pods are gone already, so it does not drain itself again."""
         self._ask("Shutdown", ShutdownRequest(force=True), command=True)
 
-    def close(self) -> None:
-        """End the loop."""
-        self._loop.close()
-
     def _there(self) -> bool:
         """Whether its kernel answers, be it with a refusal."""
         try:
@@ -88,7 +82,7 @@ class TalosDriver(Driver):
         endpoints = self._settings.endpoints or [self._settings.node]
         for number, endpoint in enumerate(endpoints, start=1):
             try:
-                self._loop.run(self._call(endpoint, method, request, command=command))
+                self._call(endpoint, method, request, command=command)
             except _AwayError as error:
                 if number < len(endpoints):
                     continue
@@ -99,42 +93,42 @@ class TalosDriver(Driver):
                 raise ConnectError(f"the Machine API of {endpoint} does not answer: look at the machine") from error
             return
 
-    async def _call(self, endpoint: str, method: str, request: Message, *, command: bool) -> None:
-        channel = Channel(endpoint, _PORT, ssl=self._trust)
-        call: UnaryUnaryMethod[Any, Any] = UnaryUnaryMethod(channel, f"{_SERVICE}/{method}", type(request), Empty)
-        transport: asyncio.Transport | None = None
+    def _connect(self, endpoint: str) -> ssl.SSLSocket:
         try:
-            async with asyncio.timeout(_TIME):
-                connected = await channel.__connect__()
-                transport = connected.connection._transport  # noqa: SLF001 - see below
-                await call(request, metadata={"node": self._settings.node} if self._settings.endpoints else None)
-        except ssl.SSLError as error:
-            raise CredentialsError(
-                f"{endpoint} is not who the Secret expects ({error.reason}): check ca.crt"
-            ) from error
-        except GRPCError as error:
-            raise self._refused(error, command=command) from error
-        except (OSError, TimeoutError, StreamTerminatedError, ProtocolError) as error:
-            if command and transport is not None:
-                raise UnprovenError(f"{endpoint} did not answer to the command") from error
-            if transport is None or isinstance(error, TimeoutError):
-                raise _AwayError(f"{endpoint} does not answer") from error
-            raise CredentialsError(
-                f"{endpoint} ended the connection when it saw our certificate: check tls.crt, which ends after a year"
-            ) from error
-        finally:
-            if transport is not None:
-                # First: a friendly end waits for the other side, which may be off, and cannot be aborted any more.
-                with contextlib.suppress(AttributeError):  # early 3.11, of a TLS transport that was closed twice
-                    transport.abort()
-            channel.close()
-            await asyncio.sleep(0)
+            with socket.create_connection((endpoint, _PORT), _TIME) as connection:
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                return self._trust.wrap_socket(connection, server_hostname=endpoint)
+        except OSError as error:
+            if isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError):
+                raise CredentialsError(
+                    f"{endpoint} is not who the Secret expects ({error.reason}): check ca.crt"
+                ) from error
+            raise _AwayError(f"{endpoint} does not answer") from error
 
-    def _refused(self, error: GRPCError, *, command: bool) -> PowerError:
-        said = self.tools.redactor.excerpt(f"{error.status.name.lower().replace('_', ' ')}: {error.message}", 200)
-        if error.status in _NO_RIGHT:
+    def _call(self, endpoint: str, method: str, request: Message, *, command: bool) -> None:
+        metadata = (("node", self._settings.node),) if self._settings.endpoints else ()
+        try:
+            with self._connect(endpoint) as connection:
+                path = f"{_SERVICE}/{method}"
+                unary_call(connection, path, request.SerializeToString(), metadata=metadata, timeout=_TIME)
+        except (grpc.RpcError, ConnectionLostError) as error:
+            if isinstance(error, grpc.RpcError) and error.code() not in _NO_ANSWER:
+                raise self._refused(error, command=command) from error
+            if command:
+                raise UnprovenError(f"{endpoint} did not answer to the command") from error
+            if isinstance(error, ConnectionLostError) and not error.has_responded:
+                raise CredentialsError(
+                    f"{endpoint} ended the connection when it saw our certificate: "
+                    "check tls.crt, which ends after a year"
+                ) from error
+            raise _AwayError(f"{endpoint} does not answer") from error
+
+    def _refused(self, error: grpc.RpcError, *, command: bool) -> PowerError:
+        status = error.code()
+        said = self.tools.redactor.excerpt(f"{status.name.lower().replace('_', ' ')}: {error.details()}", 200)
+        if status in _NO_RIGHT:
             return CredentialsError(f"Talos refuses ({said}): the certificate needs the role os:operator")
-        if error.status is Status.UNAVAILABLE and self._settings.endpoints:
+        if status is grpc.StatusCode.UNAVAILABLE and self._settings.endpoints:
             kind = UnprovenError if command else ConnectError if "connection refused" in said else _SilentError
             return kind(f"{self._settings.node} does not answer its endpoint ({said})")
         return RefusedError(f"Talos refuses ({said})")

@@ -1,5 +1,11 @@
 """Admission webhooks: `WebhookServer` with handlers by path, and certificates that renew themselves."""
 
+from homelab_autoscaler.runtime.certs import (
+    CertificateError,
+    ManagedCertificates,
+    ManagedCertificatesOptions,
+    MountedCertificates,
+)
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
     AdmissionRequest,
@@ -11,12 +17,6 @@ from homelab_autoscaler.runtime.webhook.admission import (
     deny,
     field_path,
     mutate,
-)
-from homelab_autoscaler.runtime.webhook.certificates import (
-    CertificateError,
-    ManagedCertificates,
-    ManagedCertificatesOptions,
-    MountedCertificates,
 )
 from homelab_autoscaler.runtime.webhook.server import WebhookServer
 

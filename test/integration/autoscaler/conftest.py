@@ -10,14 +10,14 @@ import itertools
 from dataclasses import replace
 
 import pytest
+from memory_store import MemoryStore
+from provider_harness import serve
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.names import placeholder_id
-from homelab_autoscaler.claim.testing import MemoryStore
-from homelab_autoscaler.provider.testing import serve
 from homelab_autoscaler.runtime.errors import NotFoundError
 from homelab_autoscaler.runtime.patch import MergePatch
 from homelab_autoscaler.runtime.testing import FakeClock

@@ -4,10 +4,10 @@ import threading
 
 import grpc
 import pytest
+from memory_store import Fault
 
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, NodeClaim
-from homelab_autoscaler.claim.testing import Fault
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_simulation.autoscaler.cloud import CallError
 from homelab_simulation.autoscaler.generation import Generation

@@ -3,13 +3,13 @@
 import threading
 
 import pytest
+from memory_store import Fault
+from provider_harness import serve
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.testing import Fault
-from homelab_autoscaler.provider.testing import serve
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_simulation.autoscaler.cloud import CallError, fake_node
 from homelab_simulation.autoscaler.generation import Generation

@@ -6,14 +6,14 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from served import inbox
 
-from homelab_autoscaler.provider.certificates import issue, make_authority
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def ending_soon(folder):
     now, life = datetime.now(UTC), timedelta(days=3)
-    pair = issue(make_authority("ours", now, life), "server", now, life, hosts=("localhost",), server=True)
+    pair = issue_server_certificate(create_ca("ours", now, life), ["localhost"], now, life)
     (folder / "tls.crt").write_bytes(pair.certificate)
     (folder / "tls.key").write_bytes(pair.key)
     return [

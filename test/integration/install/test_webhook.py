@@ -9,7 +9,7 @@ from installed.world import MANAGER_USER
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
-from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from memory_store import MemoryStore
+from provider_harness import serve
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.testing import MemoryStore
-from homelab_autoscaler.provider.testing import serve
 from homelab_autoscaler.runtime.clock import SystemClock
 
 

@@ -1,24 +1,23 @@
 import contextlib
-import errno
 import socket
-import sys
-import time
+import ssl
 from datetime import UTC, datetime, timedelta
 
 import grpc
 import pytest
 import structlog
-from grpclib.health.v1 import health_pb2
-from grpclib.reflection.v1 import reflection_pb2
-from grpclib.reflection.v1alpha import reflection_pb2 as reflection_alpha_pb2
+from grpc.experimental.session_cache import ssl_session_cache_lru
+from grpc_health.v1 import health_pb2
+from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
+from provider_harness import NAMESPACE, serve
 
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_autoscaler.provider.certificates import KeyPair, issue, make_authority
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions
-from homelab_autoscaler.provider.testing import serve
-from homelab_autoscaler.provider.testing.harness import NAMESPACE
+from homelab_autoscaler.provider.tls import HANDSHAKE_TIMEOUT
+from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate, issue_server_certificate
+from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 LOCAL = "127.0.0.1:0"
 
@@ -51,30 +50,26 @@ def test_a_client_without_a_certificate_is_turned_away(served):
 @pytest.mark.requirement("FAULT-125")
 def test_a_client_of_another_authority_is_turned_away(served):
     now = datetime.now(UTC)
-    foreign = make_authority("somebody", now, timedelta(days=1))
-    pair = issue(foreign, "cluster-autoscaler", now, timedelta(days=1), server=False)
+    foreign = create_ca("somebody", now, timedelta(days=1))
+    pair = issue_client_certificate(foreign, "cluster-autoscaler", now, timedelta(days=1))
     credentials = grpc.ssl_channel_credentials(authority_of(served).entry("tls.crt"), pair.key, pair.certificate)
     assert refused(served.address, credentials).code() is grpc.StatusCode.UNAVAILABLE
 
 
-def test_connections_that_come_to_nothing_are_told_in_the_log(served):
-    authority = authority_of(served).entry("tls.crt")
-    silent = served.server._server.silent
-    with structlog.testing.capture_logs() as logs:
-        refused(served.address, grpc.ssl_channel_credentials(authority))
-        # The client may hear of it before the server has counted it.
-        while not silent.total:
-            time.sleep(0.01)
-        silent.report()
-    told = next(entry for entry in logs if "showed no certificate of this provider's authority" in entry["event"])
-    assert any("PEER_DID_NOT_RETURN_A_CERTIFICATE" in why for why in told["why"])
+def test_only_connections_without_a_call_are_logged_as_failed(declared):
+    clock = FakeClock(datetime.now(UTC))
+    with structlog.testing.capture_logs() as logs, serve(declared.store, clock=clock) as served:
+        with served.channel() as channel:
+            ask(channel)
+            ask(channel)
+        refused(served.address, grpc.ssl_channel_credentials(authority_of(served).entry("tls.crt")))
 
+        def reported_counts():
+            clock.step(HANDSHAKE_TIMEOUT)
+            return [entry["connections"] for entry in logs if "TLS connections came to nothing" in entry["event"]]
 
-def test_a_connection_that_calls_is_no_silent_one(served):
-    with served.channel() as channel:
-        ask(channel)
-    served.server._server.stop(1.0)
-    assert served.server._server.silent.total == 0
+        eventually(reported_counts)
+        assert reported_counts() == [1]
 
 
 @pytest.mark.slow
@@ -83,7 +78,7 @@ def test_a_certificate_of_our_authority_for_somebody_else_may_not_call(served):
     secret = authority_of(served)
     now = datetime.now(UTC)
     authority = KeyPair(secret.entry("tls.crt"), secret.entry("tls.key"))
-    pair = issue(authority, "someone-else", now, timedelta(days=1), server=False)
+    pair = issue_client_certificate(authority, "someone-else", now, timedelta(days=1))
     error = refused(served.address, grpc.ssl_channel_credentials(authority.certificate, pair.key, pair.certificate))
     assert error.code() is grpc.StatusCode.PERMISSION_DENIED
     assert "cluster-autoscaler" in error.details()
@@ -102,17 +97,37 @@ def test_the_server_can_be_dialled_by_its_service_names(served):
     assert secret.type == "kubernetes.io/tls"
 
 
-def test_a_renewed_server_certificate_serves_new_connections_and_keeps_old_ones(served):
+def test_renewed_certificate_is_presented_to_new_connections_and_open_ones_stay(served):
+    def presented_certificate():
+        return ssl.get_server_certificate(("127.0.0.1", served.server.port), timeout=10).encode()
+
     with served.channel() as old:
         ask(old)
         secret = served.store.get(Secret, f"{served.server.options.service}-server", NAMESPACE)
+        assert presented_certificate() == secret.entry("tls.crt")
         served.store.erase(secret)
         served.server.renew_certificates()
         renewed = served.store.get(Secret, secret.name, NAMESPACE)
-        assert renewed.entry("tls.crt") != secret.entry("tls.crt")
+        assert presented_certificate() == renewed.entry("tls.crt") != secret.entry("tls.crt")
         assert ask(old).nodeGroups
         with served.channel() as new:
             assert ask(new).nodeGroups
+
+
+def test_client_of_a_replaced_ca_is_rejected_even_with_a_session_ticket(served):
+    old = served.store.get(Secret, f"{served.server.options.service}-client", NAMESPACE)
+    options = [("grpc.ssl_session_cache", ssl_session_cache_lru(4))]
+    with grpc.secure_channel(served.address, served.credentials(), options) as channel:
+        ask(channel)
+    served.store.erase(authority_of(served))
+    served.server.renew_certificates()
+    both_cas = old.entry("ca.crt") + authority_of(served).entry("tls.crt")
+    credentials = grpc.ssl_channel_credentials(both_cas, old.entry("tls.key"), old.entry("tls.crt"))
+    with grpc.secure_channel(served.address, credentials, options) as channel, pytest.raises(grpc.RpcError) as caught:
+        ask(channel)
+    assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
+    with served.channel() as channel:
+        assert ask(channel).nodeGroups
 
 
 def test_a_second_manager_finds_the_certificates_of_the_first(declared):
@@ -131,19 +146,6 @@ def test_the_autoscaler_is_served_at_every_address_of_both_families(declared, ad
         for host in hosts:
             with grpc.secure_channel(f"{host}:{served.server.port}", served.credentials()) as channel:
                 assert ask(channel).nodeGroups, host
-
-
-@pytest.mark.parametrize("address", [":0", "[::]:0"])
-def test_where_ipv6_does_not_exist_the_autoscaler_is_served_on_ipv4(declared, address, monkeypatch):
-    def none(port, backlog):
-        raise OSError(errno.EAFNOSUPPORT, "no IPv6 here")
-
-    monkeypatch.setattr(sys.modules["homelab_autoscaler.runtime.http.listen"], "_both", none)
-    with (
-        serve(declared.store, options=ProviderOptions(address=address, secrets_namespace=NAMESPACE)) as served,
-        grpc.secure_channel(f"127.0.0.1:{served.server.port}", served.credentials()) as channel,
-    ):
-        assert ask(channel).nodeGroups
 
 
 def test_what_is_no_address_is_refused_by_name(declared):
@@ -186,9 +188,9 @@ def test_a_plaintext_client_of_a_tls_port_gets_nothing(served):
 
 def test_certificates_can_come_from_files_of_another_authority(declared, tmp_path):
     now = datetime.now(UTC)
-    authority = make_authority("lab", now, timedelta(days=2))
-    server = issue(authority, "provider", now, timedelta(days=1), hosts=("127.0.0.1",), server=True)
-    client = issue(authority, "any-name", now, timedelta(days=1), server=False)
+    authority = create_ca("lab", now, timedelta(days=2))
+    server = issue_server_certificate(authority, ["127.0.0.1"], now, timedelta(days=1))
+    client = issue_client_certificate(authority, "any-name", now, timedelta(days=1))
     for name, data in (("tls.crt", server.certificate), ("tls.key", server.key), ("ca.crt", authority.certificate)):
         (tmp_path / name).write_bytes(data)
     options = ProviderOptions(
@@ -237,15 +239,10 @@ def test_health_says_serving(served):
             assert answer.status == health_pb2.HealthCheckResponse.SERVING
 
 
-@pytest.mark.parametrize("messages", [reflection_pb2, reflection_alpha_pb2], ids=["v1", "v1alpha"])
-def test_reflection_lists_the_service(served, messages):
+def test_reflection_lists_the_service(served):
+    request = reflection_pb2.ServerReflectionRequest(list_services="")
     with served.channel() as channel:
-        ask_about = channel.stream_stream(
-            f"/{messages.DESCRIPTOR.package}.ServerReflection/ServerReflectionInfo",
-            messages.ServerReflectionRequest.SerializeToString,
-            messages.ServerReflectionResponse.FromString,
-        )
-        (answer,) = ask_about(iter([messages.ServerReflectionRequest(list_services="")]), timeout=5)
+        (answer,) = reflection_pb2_grpc.ServerReflectionStub(channel).ServerReflectionInfo(iter([request]), timeout=5)
     services = {service.name for service in answer.list_services_response.service}
     assert {"clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider", "grpc.health.v1.Health"} <= services
 

@@ -25,6 +25,7 @@ from homelab_autoscaler.runtime import (
     SystemClock,
 )
 from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreEvent, EventV1
@@ -37,7 +38,6 @@ from homelab_autoscaler.runtime.webhook import (
     allow,
     deny,
 )
-from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
 
 
 def job(name, namespace, **labels):

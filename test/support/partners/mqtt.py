@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion
 
-from homelab_autoscaler.provider.certificates import issue, make_authority
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from kube_sandbox.ports import free_port
 from partners.partner import Partner, RefusalError
 from partners.process import ServerProcess, answers
@@ -29,9 +29,9 @@ class MqttPlug(Partner):
         self.wrong = {"username": "autoscaler", "password": "an0ther"}
         self.port, self.secure_port = free_port(), free_port()
         now = datetime.now(UTC)
-        signer, stranger = (make_authority(name, now, _DAY) for name in ("home", "other"))
+        signer, stranger = (create_ca(name, now, _DAY) for name in ("home", "other"))
         self.authority, self.stranger = signer.certificate.decode(), stranger.certificate.decode()
-        self._own = issue(signer, "broker", now, _DAY, hosts=("127.0.0.1",), server=True)
+        self._own = issue_server_certificate(signer, ["127.0.0.1"], now, _DAY)
         self._server = None
         self._plug = paho.Client(CallbackAPIVersion.VERSION2)
         self._plug.on_connect = lambda client, *_: client.subscribe(f"{TOPIC}/+")

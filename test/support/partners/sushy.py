@@ -6,7 +6,7 @@ from pathlib import Path
 
 import bcrypt
 
-from homelab_autoscaler.provider.certificates import issue, make_authority
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from kube_sandbox.ports import free_port
 from partners.partner import Partner
 from partners.process import ServerProcess, answers
@@ -25,10 +25,10 @@ class SushyBmc(Partner):
         self._server = None
         self.port = free_port()
         now = datetime.now(UTC)
-        self.stranger = make_authority("other", now, _DAY).certificate.decode()
-        signer = make_authority("bmc-authority", now, _DAY)
+        self.stranger = create_ca("other", now, _DAY).certificate.decode()
+        signer = create_ca("bmc-authority", now, _DAY)
         self.authority = signer.certificate.decode()
-        self._own = issue(signer, "bmc", now - age, _DAY, hosts=("127.0.0.1",), server=True)
+        self._own = issue_server_certificate(signer, ["127.0.0.1"], now - age, _DAY)
 
     def settings(self):
         return {"address": f"https://127.0.0.1:{self.port}", "secretName": "device", "caSecretName": "device"}

@@ -1,12 +1,12 @@
 from datetime import timedelta
 
 import pytest
+from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, Request, SlotGoneError, SlotTakenError
 from homelab_autoscaler.claim.names import claim_name
-from homelab_autoscaler.claim.testing import Fault
 from homelab_autoscaler.runtime.errors import (
     ConflictError,
     ForbiddenError,

@@ -1,10 +1,10 @@
 """Asking the API server for a slot's claims and for nothing else."""
 
 import pytest
+from memory_store import MemoryStore
 
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.of_slot import claims_of_slots
-from homelab_autoscaler.claim.testing import MemoryStore
 from homelab_autoscaler.runtime.errors import BadRequestError, ForbiddenError
 from homelab_autoscaler.runtime.testing.clock import FakeClock
 

@@ -15,8 +15,8 @@ from homelab_autoscaler.cli.doctor import examined
 from homelab_autoscaler.doctor.facts import Facts, Where
 from homelab_autoscaler.doctor.finding import Check, Verdict
 from homelab_autoscaler.doctor.objects import CustomResourceDefinition
-from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
-from homelab_autoscaler.runtime.webhook.pki import make_authority
+from homelab_autoscaler.runtime.certs import create_ca
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 
 NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)
 POD = {"image": "power"}
@@ -85,7 +85,7 @@ def deployment(*arguments):
 
 @pytest.fixture(scope="module")
 def bundle():
-    return make_authority("doctor", NOW, timedelta(days=3650)).certificate
+    return create_ca("doctor", NOW, timedelta(days=3650)).certificate
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 from uv import find_uv_bin
 
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.http.tls import load_pair
-from homelab_autoscaler.runtime.webhook.pki import issue, make_authority
 
 SCRIPT = Path(__file__).parents[3] / "hack" / "run_uv.py"
 
@@ -31,9 +31,9 @@ def mirror(tmp_path):
         wheel.writestr("mirrored-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
         wheel.writestr("mirrored-1.dist-info/RECORD", "")
     validity = (datetime.now(UTC), timedelta(days=1))
-    ca = make_authority("mirror", *validity)
+    ca = create_ca("mirror", *validity)
     (tmp_path / "ca.pem").write_bytes(ca.certificate)
-    pair = issue(ca, ["127.0.0.1"], *validity)
+    pair = issue_server_certificate(ca, ["127.0.0.1"], *validity)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     load_pair(context, pair.certificate, pair.key)
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=project.parent)

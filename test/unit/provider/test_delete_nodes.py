@@ -1,11 +1,11 @@
 import threading
 
 import pytest
+from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.names import placeholder_id
-from homelab_autoscaler.claim.testing import Fault
 from homelab_autoscaler.provider.failure import CallError, Cause
 from homelab_autoscaler.provider.pool import NodeRef
 from homelab_autoscaler.runtime.errors import ConflictError, TransportError

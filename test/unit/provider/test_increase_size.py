@@ -2,11 +2,11 @@ import threading
 from datetime import timedelta
 
 import pytest
+from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
-from homelab_autoscaler.claim.testing import Fault
 from homelab_autoscaler.provider.failure import CallError, Cause
 from homelab_autoscaler.runtime.errors import (
     ApiError,

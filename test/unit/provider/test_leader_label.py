@@ -1,9 +1,9 @@
 import pytest
+from memory_store import Fault
 
 from homelab_api.core import Pod
 from homelab_api.meta import ObjectMeta
 from homelab_api.names import LABEL_LEADER
-from homelab_autoscaler.claim.testing import Fault
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.runtime.errors import ForbiddenError
 

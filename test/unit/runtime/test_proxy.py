@@ -10,10 +10,10 @@ import pytest
 import urllib3
 
 from homelab_autoscaler.runtime import ClientConfig, SystemClock
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.client import Reply, Transport
 from homelab_autoscaler.runtime.errors import StallError
 from homelab_autoscaler.runtime.testing import eventually
-from homelab_autoscaler.runtime.webhook.pki import issue, make_authority
 
 
 class Listener:
@@ -71,8 +71,8 @@ def pipe(source, target):
 def proxied(tmp_path):
     """A transport that reaches a TLS server through a CONNECT proxy; the servers that it was asked for; its own."""
     now = datetime.now(UTC)
-    authority = make_authority("test", now, timedelta(days=1))
-    serving = issue(authority, ["localhost"], now, timedelta(days=1))
+    authority = create_ca("test", now, timedelta(days=1))
+    serving = issue_server_certificate(authority, ["localhost"], now, timedelta(days=1))
     for name, content in (("ca", authority.certificate), ("crt", serving.certificate), ("key", serving.key)):
         (tmp_path / name).write_bytes(content)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)

@@ -16,6 +16,8 @@ from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError
 from homelab_autoscaler.runtime.metrics import Metrics
@@ -35,8 +37,6 @@ from homelab_autoscaler.runtime.webhook import (
     field_path,
     mutate,
 )
-from homelab_autoscaler.runtime.webhook.model import ValidatingWebhookConfiguration
-from homelab_autoscaler.runtime.webhook.pki import issue, make_authority
 
 
 def review(**request):
@@ -293,8 +293,8 @@ def write_pair(directory, pair):
 @pytest.mark.requirement("RUNTIME-91")
 def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
     now = SystemClock().now()
-    authority = make_authority("test", now, DAY)
-    first, second = (issue(authority, ["localhost"], now, DAY) for _ in range(2))
+    authority = create_ca("test", now, DAY)
+    first, second = (issue_server_certificate(authority, ["localhost"], now, DAY) for _ in range(2))
     write_pair(tmp_path, first)
     clock = FakeClock(now)
     certificates = MountedCertificates(tmp_path, clock)
@@ -315,8 +315,8 @@ def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
 @pytest.mark.requirement("RUNTIME-91")
 def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
     now = SystemClock().now()
-    authority = make_authority("test", now, DAY)
-    good, other = (issue(authority, ["localhost"], now, DAY) for _ in range(2))
+    authority = create_ca("test", now, DAY)
+    good, other = (issue_server_certificate(authority, ["localhost"], now, DAY) for _ in range(2))
     metrics = Metrics()
     certificates = MountedCertificates(tmp_path, FakeClock(now), metrics)
     with pytest.raises(CertificateError, match="cannot be used"):
@@ -335,8 +335,8 @@ def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
 @pytest.mark.requirement("RUNTIME-92")
 def test_an_expired_certificate_is_not_ready(tmp_path):
     clock = FakeClock()
-    authority = make_authority("test", clock.now(), DAY)
-    write_pair(tmp_path, issue(authority, ["localhost"], clock.now(), DAY))
+    authority = create_ca("test", clock.now(), DAY)
+    write_pair(tmp_path, issue_server_certificate(authority, ["localhost"], clock.now(), DAY))
     certificates = MountedCertificates(tmp_path, clock)
     with pytest.raises(CertificateError, match="no certificate yet"):
         certificates.check()
@@ -508,6 +508,19 @@ def test_a_secret_that_somebody_broke_is_made_anew(managed):
     certificates = make()
     certificates.ensure()
     certificates.check()
+
+
+def test_certificate_from_another_ca_is_replaced(managed):
+    api, clock, make = managed
+    make().ensure()
+    (secret,) = [body for (kind, _), body in api.stored.items() if kind.__name__ == "Secret"]
+    other_ca = create_ca("other", clock.now(), DAY)
+    foreign = issue_server_certificate(other_ca, ["svc.ns.svc", "127.0.0.1"], clock.now(), DAY)
+    secret["data"]["tls.crt"] = base64.b64encode(foreign.certificate).decode()
+    secret["data"]["tls.key"] = base64.b64encode(foreign.key).decode()
+    certificates = make()
+    certificates.ensure()
+    certificates.pair.parse().verify_directly_issued_by(x509.load_pem_x509_certificate(api.bundle()))
 
 
 def test_another_name_for_the_service_leads_to_another_certificate(managed):

@@ -1,4 +1,4 @@
-"""Which requests the API server sends to webhooks, and whose authority it trusts for that."""
+"""The webhook configuration kinds, into which the CA bundle is injected."""
 
 from __future__ import annotations
 

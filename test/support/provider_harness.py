@@ -20,8 +20,9 @@ from homelab_autoscaler.settings import Settings
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from memory_store import MemoryStore
+
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.claim.testing import MemoryStore
     from homelab_autoscaler.runtime.cache import Cache
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
@@ -98,6 +99,7 @@ class Served:
     server: ProviderServer
     store: MemoryStore
     address: str
+    stop: StopSignal
 
     def channel(self) -> grpc.Channel:
         """A channel as Cluster Autoscaler makes it: with the client Secret's certificate, or plaintext."""
@@ -159,7 +161,7 @@ def serve(
             if not thread.is_alive():
                 raise RuntimeError("the provider ended before it served")
         host = options.address.rpartition(":")[0] or "127.0.0.1"
-        yield Served(server, store, f"{host}:{server.port}")
+        yield Served(server, store, f"{host}:{server.port}", stop)
     finally:
         stop.set()
         thread.join(_PATIENCE)

@@ -1,0 +1,197 @@
+"""Certificates for a server that authenticates its clients (mutual TLS), from Secrets or from files."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, Protocol
+
+import structlog
+
+from homelab_api.meta import format_time
+from homelab_autoscaler.runtime.certs.pki import (
+    CA_LIFETIME,
+    CertificateError,
+    KeyPair,
+    create_ca,
+    issue_client_certificate,
+    issue_server_certificate,
+    parse_certificates,
+    renewal_reason,
+)
+from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.core import Secret
+    from homelab_autoscaler.runtime.client import Client
+    from homelab_autoscaler.runtime.clock import Clock
+
+log = structlog.get_logger(__name__)
+
+SERVER_LIFETIME: Final = timedelta(days=365)
+_CLIENT_RENEW_BEFORE: Final = timedelta(days=30)
+
+
+@dataclass(frozen=True, slots=True)
+class MutualTlsBundle:
+    """What a server needs for mutual TLS.
+
+    Attributes:
+        server: The server's certificate and key.
+        client_ca: PEM bundle of the CAs whose client certificates are accepted.
+        expiry: Expiry time of each known certificate, by role (`ca`, `server`, `client`).
+    """
+
+    server: KeyPair
+    client_ca: bytes
+    expiry: dict[str, datetime]
+
+
+class MutualTlsSource(Protocol):
+    """Provides the current certificates. The server calls it at startup and then periodically."""
+
+    def load(self) -> MutualTlsBundle:
+        """Return the certificates, after creating or renewing them if necessary.
+
+        Raises:
+            CertificateError: They are unusable.
+            ApiError: The Secrets cannot be read or written.
+        """
+        ...
+
+
+class MutualTlsFiles:
+    """Certificates from PEM files that something else renews, for example cert-manager."""
+
+    def __init__(self, certificate: str, key: str, client_ca: str) -> None:
+        self._certificate = Path(certificate)
+        self._key = Path(key)
+        self._client_ca = Path(client_ca)
+
+    def load(self) -> MutualTlsBundle:
+        """Read and validate the files."""
+        try:
+            server = KeyPair(self._certificate.read_bytes(), self._key.read_bytes())
+            client_ca = self._client_ca.read_bytes()
+        except OSError as error:
+            raise CertificateError(f"cannot read {error.filename}: {error.strerror}") from error
+        try:
+            server.validate()
+        except CertificateError as error:
+            raise CertificateError(f"{self._certificate}, {self._key}: {error}") from error
+        try:
+            parse_certificates(client_ca)
+        except CertificateError as error:
+            raise CertificateError(f"{self._client_ca}: {error}") from error
+        return MutualTlsBundle(server, client_ca, {"server": server.not_after})
+
+
+class MutualTlsSecrets:
+    """Certificates from the operator's own CA, in the Secrets `<service>-ca`, `-server` and `-client`.
+
+    Each Secret has `tls.crt`, `tls.key` and `ca.crt`. The client reads its Secret only at startup. Its certificate
+    therefore lives as long as the CA, and the CA is never replaced automatically. A deleted Secret is created again by
+    the next `load`. Deleting the CA's Secret replaces all three.
+
+    Args:
+        client: Reads and writes the Secrets.
+        clock: Decides when to renew.
+        namespace: Namespace of the Service and the Secrets.
+        service: Name of the Service.
+        hosts: Additional DNS names and IP addresses for the server certificate.
+        client_name: Common name of the client certificate.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Clock,
+        namespace: str,
+        service: str,
+        hosts: tuple[str, ...] = (),
+        *,
+        client_name: str,
+    ) -> None:
+        self._secrets = SecretStore(client, namespace, "kubernetes.io/tls")
+        self._clock = clock
+        self._service = service
+        self._client_name = client_name
+        self._hosts = (
+            service,
+            f"{service}.{namespace}",
+            f"{service}.{namespace}.svc",
+            f"{service}.{namespace}.svc.cluster.local",
+            "localhost",
+            "127.0.0.1",
+            "::1",
+            *hosts,
+        )
+
+    def load(self) -> MutualTlsBundle:
+        """Return the certificates, after creating or renewing them if necessary."""
+        now = self._clock.now()
+        ca = self._ensure_ca(now)
+        server = self._ensure_leaf(
+            "server",
+            ca,
+            lambda pair: renewal_reason(pair, ca, now, hosts=self._hosts),
+            lambda: issue_server_certificate(ca, self._hosts, now, SERVER_LIFETIME),
+        )
+        client = self._ensure_leaf(
+            "client",
+            ca,
+            lambda pair: renewal_reason(
+                pair, ca, now, common_name=self._client_name, renew_before=_CLIENT_RENEW_BEFORE
+            ),
+            lambda: issue_client_certificate(ca, self._client_name, now, CA_LIFETIME),
+        )
+        expiry = {"ca": ca.not_after, "server": server.not_after, "client": client.not_after}
+        return MutualTlsBundle(server, ca.certificate, expiry)
+
+    def _ensure_ca(self, now: datetime) -> KeyPair:
+        name = f"{self._service}-ca"
+        secret = self._secrets.read(name)
+        if secret is None:
+            ca = create_ca(f"{self._service} authority", now, CA_LIFETIME)
+            secret = self._secrets.write(name, _entries(ca, ca), None)
+        ca = _validated_pair(secret)
+        if ca.not_after <= now:
+            raise CertificateError(
+                f"the authority in Secret {secret.namespace}/{name} ended on {format_time(ca.not_after)}: delete the "
+                "Secret to get a new one, then give the autoscaler its new client certificate"
+            )
+        return ca
+
+    def _ensure_leaf(
+        self, role: str, ca: KeyPair, reason_to_renew: Callable[[KeyPair], str | None], issue: Callable[[], KeyPair]
+    ) -> KeyPair:
+        name = f"{self._service}-{role}"
+        secret = self._secrets.read(name)
+        reason = reason_to_renew(_pair(secret)) if secret else "the Secret does not exist"
+        if secret is None or reason:
+            secret = self._secrets.write(name, _entries(issue(), ca), secret)
+            log.info("issued certificate", secret=name, reason=reason)
+        return _validated_pair(secret)
+
+
+def _pair(secret: Secret) -> KeyPair:
+    return KeyPair(read_entry(secret, "tls.crt"), read_entry(secret, "tls.key"))
+
+
+def _validated_pair(secret: Secret) -> KeyPair:
+    pair = _pair(secret)
+    try:
+        pair.validate()
+    except CertificateError as error:
+        raise CertificateError(
+            f"Secret {secret.namespace}/{secret.name} has no usable tls.crt and tls.key ({error}): "
+            "delete it to get a new one"
+        ) from error
+    return pair
+
+
+def _entries(pair: KeyPair, ca: KeyPair) -> dict[str, bytes]:
+    return {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": ca.certificate}

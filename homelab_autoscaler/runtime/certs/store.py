@@ -1,0 +1,61 @@
+"""Read and write the Secrets that hold certificates. Several replicas may do so at the same time."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.core import Secret
+from homelab_api.meta import ObjectMeta
+from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError, TransportError
+from homelab_autoscaler.runtime.patch import MergePatch
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime.client import Client
+
+
+class SecretStore:
+    """Certificate Secrets of one type in one namespace."""
+
+    def __init__(self, client: Client, namespace: str, type_: str = "Opaque") -> None:
+        self._client = client
+        self._namespace = namespace
+        self._type = type_
+
+    def read(self, name: str) -> Secret | None:
+        """Return the Secret from the API server, or None if it does not exist."""
+        try:
+            return self._client.get(Secret, name, self._namespace)
+        except NotFoundError:
+            return None
+
+    def write(self, name: str, entries: dict[str, bytes], previous: Secret | None) -> Secret:
+        """Create or update the Secret, unless another replica has changed it since `previous` was read.
+
+        Returns:
+            The stored Secret. Callers must use its entries, because the first writer wins.
+
+        Raises:
+            ApiError: The write failed and the Secret is unchanged.
+        """
+        data = Secret.encode(entries)
+        version = previous.metadata.resource_version if previous else None
+        try:
+            if previous is None:
+                metadata = ObjectMeta(name=name, namespace=self._namespace)
+                return self._client.create(Secret(metadata=metadata, type=self._type, data=data))
+            patch = MergePatch({"metadata": {"resourceVersion": version}, "data": data})
+            return self._client.patch(Secret, name, self._namespace, patch)
+        except (AlreadyExistsError, ConflictError, TransportError):
+            # Another replica was first, or the write succeeded and its reply was lost.
+            current = self.read(name)
+            if current is None or current.metadata.resource_version == version:
+                raise
+            return current
+
+
+def read_entry(secret: Secret | None, key: str) -> bytes:
+    """Return a decoded entry, or b"" if it is missing or malformed."""
+    try:
+        return secret.entry(key) if secret else b""
+    except (KeyError, ValueError):
+        return b""

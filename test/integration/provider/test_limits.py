@@ -1,0 +1,142 @@
+"""The gRPC server limits what one client can do, keeps serving other clients, and shuts down gracefully."""
+
+import contextlib
+import socket
+import ssl
+import threading
+
+import grpc
+import pytest
+from memory_store import Fault
+from provider_harness import NAMESPACE, serve
+
+from homelab_api.core import Secret
+from homelab_api.externalgrpc import externalgrpc_pb2 as pb
+from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
+from homelab_api.v2alpha1 import Group, NodeClaim
+from homelab_autoscaler.provider.server import MAX_CONNECTIONS, MAX_REQUEST_BYTES
+from homelab_autoscaler.provider.service import SERVICE_NAME
+from homelab_autoscaler.runtime.testing import eventually
+
+pytestmark = pytest.mark.timeout(60)
+
+
+def group_ids(stub):
+    return [group.id for group in stub.NodeGroups(pb.NodeGroupsRequest(), timeout=10).nodeGroups]
+
+
+def connect(served):
+    return socket.create_connection(("127.0.0.1", served.server.port), timeout=5)
+
+
+@pytest.fixture
+def client_context(served, tmp_path):
+    secret = served.store.get(Secret, f"{served.server.options.service}-client", NAMESPACE)
+    for entry in secret.data:
+        (tmp_path / entry).write_bytes(secret.entry(entry))
+    context = ssl.create_default_context(cafile=str(tmp_path / "ca.crt"))
+    context.load_cert_chain(tmp_path / "tls.crt", tmp_path / "tls.key")
+    context.set_alpn_protocols(["h2"])
+    return context
+
+
+def test_unfinished_handshakes_do_not_block_a_new_client(served):
+    with contextlib.ExitStack() as stack:
+        for _ in range(64):
+            stack.enter_context(connect(served))
+        assert group_ids(stack.enter_context(served.stub())) == ["lab"]
+
+
+def test_connections_over_the_limit_are_closed_and_open_ones_keep_working(served, stub):
+    assert group_ids(stub) == ["lab"]
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(served)) for _ in range(MAX_CONNECTIONS + 8)]
+        assert connections[-1].recv(1) == b""
+        assert group_ids(stub) == ["lab"]
+
+
+def test_oversized_request_is_rejected(stub):
+    with pytest.raises(grpc.RpcError) as caught:
+        stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES + 1024)), timeout=20)
+    assert caught.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert group_ids(stub) == ["lab"]
+
+
+def test_request_just_under_the_size_limit_reaches_the_service(stub):
+    nodes = [pb.ExternalGrpcNode(name="x" * (MAX_REQUEST_BYTES - 1024), providerID="y")]
+    with pytest.raises(grpc.RpcError) as caught:
+        stub.NodeGroupDeleteNodes(pb.NodeGroupDeleteNodesRequest(id="none", nodes=nodes), timeout=20)
+    assert caught.value.code() is grpc.StatusCode.NOT_FOUND
+
+
+def test_size_limit_applies_after_decompression(stub):
+    request = pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES + 1024))
+    with pytest.raises(grpc.RpcError) as caught:
+        stub.NodeGroupTargetSize(request, timeout=20, compression=grpc.Compression.Gzip)
+    assert caught.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+
+
+def test_reads_are_answered_while_other_calls_wait_for_the_api_server(served, stub):
+    blocked, resume = threading.Semaphore(0), threading.Event()
+
+    def block():
+        blocked.release()
+        resume.wait(20)
+
+    served.store.faults.append(Fault(verb="list", kind=Group, meanwhile=block, times=16))
+    calls = [stub.Refresh.future(pb.RefreshRequest(), timeout=30) for _ in range(16)]
+    try:
+        assert all(blocked.acquire(timeout=10) for _ in calls)
+        assert group_ids(stub) == ["lab"]
+    finally:
+        resume.set()
+    assert {call.code() for call in calls} == {grpc.StatusCode.OK}
+
+
+@pytest.mark.parametrize("data", [b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100], ids=["HTTP/1.1", "zeros"])
+def test_connection_with_another_protocol_is_closed(served, stub, client_context, data):
+    with client_context.wrap_socket(connect(served), server_hostname="127.0.0.1") as connection:
+        connection.sendall(data)
+        with contextlib.suppress(ConnectionError):
+            while connection.recv(4096):
+                pass
+    assert group_ids(stub) == ["lab"]
+
+
+@pytest.mark.parametrize(
+    ("method", "code"),
+    [("NodeGroupTargetSize", grpc.StatusCode.INTERNAL), ("Unknown", grpc.StatusCode.UNIMPLEMENTED)],
+    ids=["malformed message", "unknown method"],
+)
+def test_invalid_call_fails_without_affecting_the_connection(served, method, code):
+    with served.channel() as channel:
+        with pytest.raises(grpc.RpcError) as caught:
+            channel.unary_unary(f"/{SERVICE_NAME}/{method}")(b"\xff\xff\xff", timeout=5)
+        assert caught.value.code() is code
+        assert group_ids(pb_grpc.CloudProviderStub(channel)) == ["lab"]
+
+
+def test_call_without_a_deadline_is_served(declared, stub):
+    stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1))
+    assert len(declared.wanted()) == 1
+
+
+def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(declared):
+    started, resume = threading.Event(), threading.Event()
+
+    def block():
+        started.set()
+        resume.wait(10)
+
+    def is_rejected():
+        return stub.Cleanup.future(pb.CleanupRequest(), timeout=5).code() is not grpc.StatusCode.OK
+
+    with serve(declared.store) as served, served.stub() as stub:
+        declared.store.faults.append(Fault(verb="create", kind=NodeClaim, meanwhile=block))
+        call = stub.NodeGroupIncreaseSize.future(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=10)
+        assert started.wait(10)
+        served.stop.set()
+        eventually(is_rejected)
+        resume.set()
+        call.result(10)
+    assert len(declared.wanted()) == 1
