@@ -272,9 +272,9 @@ class ProviderServer:
             if unused := self._connections.pop_unused():
                 self._metrics.add_unused_connections(unused)
                 log.warning(
-                    "TLS connections came to nothing: the client showed no certificate of this provider's authority, "
-                    "does not trust the provider's, or only probed the port. Cluster Autoscaler needs cert, key and "
-                    "cacert of the client Secret in its cloud-config",
+                    "TLS connections made no call: the client has no certificate from the provider's CA, does not "
+                    "trust that CA, or only probed the port. In the cloud-config of Cluster Autoscaler, set cert, "
+                    "key and cacert to the files of the client Secret",
                     connections=unused,
                 )
             if self._clock.monotonic() >= next_renewal:

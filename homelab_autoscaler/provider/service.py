@@ -334,7 +334,7 @@ class CloudProviderService:
 
     def _authorize(self, method: str, context: grpc.ServicerContext) -> None:
         if self._allowed and self._allowed.isdisjoint(client_names(context)):
-            log.warning("client turned away", method=method, peer=context.peer(), may_call=sorted(self._allowed))
+            log.warning("client not allowed", method=method, peer=context.peer(), allowed=sorted(self._allowed))
             raise CallError(Cause.PERMISSION_DENIED, f"this client's certificate is not for {sorted(self._allowed)}")
 
 
@@ -342,7 +342,7 @@ def _log_failure(method: str, error: Exception) -> CallError:
     """Log a failed call and return the error to send to the client."""
     if isinstance(error, CallError):
         level = log.debug if error.cause is Cause.UNIMPLEMENTED else log.warning
-        level("call refused", method=method, code=error.cause.name, why=error.text)
+        level("call rejected", method=method, code=error.cause.name, why=error.text)
         return error
     if isinstance(error, ApiError):
         failure = api_failure(method, error)

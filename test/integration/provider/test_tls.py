@@ -66,7 +66,7 @@ def test_only_connections_without_a_call_are_logged_as_failed(declared):
 
         def reported_counts():
             clock.step(HANDSHAKE_TIMEOUT)
-            return [entry["connections"] for entry in logs if "TLS connections came to nothing" in entry["event"]]
+            return [entry["connections"] for entry in logs if "TLS connections made no call" in entry["event"]]
 
         eventually(reported_counts)
         assert reported_counts() == [1]
