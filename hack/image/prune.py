@@ -18,11 +18,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-UNUSED_DISTRIBUTIONS = (
-    # `kubernetes` asks for the first two on behalf of `kubernetes.aio`, and they ask for the others.
-    *("aiohttp", "aiohttp-retry"),
-    *("aiohappyeyeballs", "aiosignal", "attrs", "frozenlist", "propcache", "yarl"),
-)
+UNUSED_DISTRIBUTIONS = ("aiohttp-retry",)  # Only `kubernetes.aio` needs it.
 UNUSED_FILES = (
     # Of `kubernetes` we use the login and the connection. It loads its generated calls and models only on demand.
     "kubernetes/aio",

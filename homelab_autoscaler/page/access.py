@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import re
-import threading
-from http import HTTPStatus
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import structlog
+from aiohttp import web
 
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
-from homelab_autoscaler.runtime.http import plain
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.runtime.reviews import SubjectAccessReview, TokenReview
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime import Client, Clock
-    from homelab_autoscaler.runtime.http import Request, Response
 
 _log = structlog.get_logger("homelab_autoscaler.page")
 
@@ -31,14 +31,22 @@ _ANSWERS: Final = 512
 _TURN: Final = 5.0
 """Seconds that a request waits for its turn to be reviewed."""
 _LOCAL: Final = re.compile(r"(localhost|127\.0\.0\.1|\[::1\])(:[0-9]{1,5})?", re.IGNORECASE)
-_BEARER: Final = re.compile(r"bearer +([!-+\--~]{1,16384}) *", re.IGNORECASE)
-_UNKNOWN: Final = plain(
-    HTTPStatus.UNAUTHORIZED,
-    "send a token that the cluster knows, as `Authorization: Bearer TOKEN`",
-    {"WWW-Authenticate": "Bearer"},
+_BEARER: Final = re.compile(r"bearer +([!-+\--~]+) *", re.IGNORECASE)
+
+Rejection = Callable[[], web.HTTPException]
+"""Creates the error response. An aiohttp response can be sent only once, so the cache holds this factory."""
+AccessCheck = Callable[[web.Request], Awaitable[Rejection | None]]
+ACCESS_CHECK: Final[web.AppKey[AccessCheck]] = web.AppKey("access_check")
+
+_UNAUTHENTICATED: Final = partial(
+    web.HTTPUnauthorized,
+    text="send a token that the cluster knows, as `Authorization: Bearer TOKEN`\n",
+    headers={"WWW-Authenticate": "Bearer"},
 )
-_NOT_ASKED: Final = plain(
-    HTTPStatus.SERVICE_UNAVAILABLE, "the API server could not be asked who you are", {"Retry-After": f"{REMEMBERED:g}"}
+_REVIEW_FAILED: Final = partial(
+    web.HTTPServiceUnavailable,
+    text="the API server could not be asked who you are\n",
+    headers={"Retry-After": f"{REMEMBERED:g}"},
 )
 
 
@@ -46,11 +54,16 @@ class AddressRefusedError(ValueError):
     """The page cannot be served safely at this address; the text says what to do."""
 
 
-def foreign_host(request: Request) -> Response | None:
-    """421 unless the request names this machine: any web site can make its own name resolve to 127.0.0.1."""
-    if _LOCAL.fullmatch(request.headers.get("host", "")):
+async def is_authorized(request: web.Request) -> bool:
+    """Return whether the request still passes its server's access check. Streams call this before each write."""
+    return await request.app[ACCESS_CHECK](request) is None
+
+
+async def check_host(request: web.Request) -> Rejection | None:
+    """Reject the request with 421 unless its Host header is a loopback name. This prevents DNS rebinding."""
+    if _LOCAL.fullmatch(",".join(request.headers.getall("Host", ()))):
         return None
-    return plain(HTTPStatus.MISDIRECTED_REQUEST, "this page answers to localhost, 127.0.0.1 and [::1] alone")
+    return partial(web.HTTPMisdirectedRequest, text="this page answers to localhost, 127.0.0.1 and [::1] alone\n")
 
 
 class TokenAccess:
@@ -63,9 +76,8 @@ class TokenAccess:
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client = client
         self._clock = clock
-        self._lock = threading.Lock()
-        self._turn = threading.Lock()
-        self._answers: LruTable[tuple[float, Response | None]] = LruTable(_ANSWERS)
+        self._turn = asyncio.Lock()
+        self._answers: LruTable[tuple[float, Rejection | None]] = LruTable(_ANSWERS)
 
     def check_rights(self) -> None:
         """Try both questions.
@@ -83,43 +95,51 @@ class TokenAccess:
                 f"config/components/page, or listen on localhost ({error})"
             ) from error
 
-    def refusal(self, request: Request) -> Response | None:
-        """401, 403, or 503 when the API server cannot be asked; None lets the request in."""
-        bearer = _BEARER.fullmatch(request.headers.get("authorization", ""))
+    async def check(self, request: web.Request) -> Rejection | None:
+        """Return None to allow the request. Reject it with 401 or 403, or with 503 if the review fails."""
+        bearer = _BEARER.fullmatch(",".join(request.headers.getall("Authorization", ())))
         if bearer is None:
-            return _UNKNOWN
+            return _UNAUTHENTICATED
         paths = _needed(request.path)
         key = hashlib.sha256(repr((bearer[1], paths)).encode()).digest()
         if known := self._known(key):
             return known[1]
-        if not self._turn.acquire(timeout=_TURN):
-            return _NOT_ASKED
         try:
-            known = self._known(key) or (self._clock.monotonic() + REMEMBERED, self._review(bearer[1], paths))
-            with self._lock:
-                self._answers.put(key, known)
-        finally:
-            self._turn.release()
+            async with asyncio.timeout(_TURN):
+                await self._turn.acquire()
+        except TimeoutError:
+            return _REVIEW_FAILED
+        # The review keeps the lock even if the client disconnects. Otherwise a client could start many at once.
+        review = asyncio.create_task(self._review_and_cache(key, bearer[1], paths))
+        review.add_done_callback(lambda _: self._turn.release())
+        return await asyncio.shield(review)
+
+    async def _review_and_cache(self, key: bytes, token: str, paths: tuple[str, ...]) -> Rejection | None:
+        known = self._known(key)
+        if known is None:
+            known = self._clock.monotonic() + REMEMBERED, await asyncio.to_thread(self._review, token, paths)
+            self._answers.put(key, known)
         return known[1]
 
-    def _known(self, key: bytes) -> tuple[float, Response | None] | None:
-        with self._lock:
-            known = self._answers.get(key)
+    def _known(self, key: bytes) -> tuple[float, Rejection | None] | None:
+        known = self._answers.get(key)
         return known if known and self._clock.monotonic() < known[0] else None
 
-    def _review(self, token: str, paths: tuple[str, ...]) -> Response | None:
+    def _review(self, token: str, paths: tuple[str, ...]) -> Rejection | None:
         try:
             user = self._user(token)
             if user is None:
-                return _UNKNOWN
+                return _UNAUTHENTICATED
             for path in paths:
                 if not self._allowed(user, path):
                     text = f'"{user.get("username")}" may not get the nonResourceURL {path[:200]}'
-                    return plain(HTTPStatus.FORBIDDEN, f"{text}: bind the ClusterRole homelab-autoscaler-page-reader")
+                    return partial(
+                        web.HTTPForbidden, text=f"{text}: bind the ClusterRole homelab-autoscaler-page-reader\n"
+                    )
         except ApiError as error:
             # Its text could repeat what was sent.
             _log.warning("a reader of the page could not be checked", error=type(error).__name__)
-            return _NOT_ASKED
+            return _REVIEW_FAILED
         return None
 
     def _user(self, token: str) -> JsonObject | None:

@@ -9,11 +9,12 @@ from dataclasses import fields
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
+from aiohttp import web
+
 from homelab_autoscaler.facts.machine import machine_named
 from homelab_autoscaler.facts.pool import PoolReporter
 from homelab_autoscaler.facts.snapshot import cached
 from homelab_autoscaler.page.documents import Document, Machine, Pool, Summary, encoded, schema
-from homelab_autoscaler.runtime.http import Request, Response
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,20 +40,23 @@ class Api:
         self._lock = threading.Lock()
         self._given: dict[str, tuple[float, bytes]] = {}
 
-    def answer(self, _: Request, path: str) -> Response:
-        """For the path below /api/v1/."""
-        match path.rstrip("/").split("/"):
-            case ["summary"]:
-                return self._of_all("summary", self._summary)
-            case ["pool"]:
-                return self._of_all("pool", self._pool)
-            case ["machines", namespace, name]:
-                return self._machine(namespace, name)
-            case ["schema"]:
-                return Response(HTTPStatus.OK, _JSON, json.dumps(schema()).encode())
+    def summary(self) -> web.Response:
+        """Return the totals of all machines."""
+        return self._of_all("summary", self._summary)
+
+    def pool(self) -> web.Response:
+        """Return all groups and machines."""
+        return self._of_all("pool", self._pool)
+
+    def schema(self) -> web.Response:
+        """Return the JSON Schema of the responses."""
+        return web.Response(body=json.dumps(schema()).encode(), content_type=_JSON)
+
+    def unknown_path(self) -> web.Response:
+        """Return a 404 that lists the valid paths."""
         return _missing("under /api/v1 are summary, pool, machines/NAMESPACE/NAME and schema")
 
-    def _of_all(self, name: str, document: Callable[[PoolReport, datetime], Document]) -> Response:
+    def _of_all(self, name: str, document: Callable[[PoolReport, datetime], Document]) -> web.Response:
         source = self._source
         with self._lock:
             if name not in self._given or source.clock.monotonic() >= self._given[name][0]:
@@ -60,7 +64,7 @@ class Api:
                 report = PoolReporter(source.settings, self._readings).report(snapshot)
                 body = encoded(document(report, snapshot.at))
                 self._given[name] = source.clock.monotonic() + _REST * (time.thread_time() - begun), body
-            return Response(HTTPStatus.OK, _JSON, self._given[name][1])
+            return web.Response(body=self._given[name][1], content_type=_JSON)
 
     def _summary(self, report: PoolReport, at: datetime) -> Summary:
         energy, today = report.energy, report.energy.today
@@ -83,7 +87,8 @@ class Api:
         events = self._source.events
         return Pool(**self._listing(at), **_fields(report), events=events.latest() if events else None)
 
-    def _machine(self, namespace: str, name: str) -> Response:
+    def machine(self, namespace: str, name: str) -> web.Response:
+        """Return the details of one machine, or a 404."""
         source = self._source
         snapshot = cached(source.cache, source.clock.now())
         machine = machine_named(snapshot, namespace, name)
@@ -91,7 +96,7 @@ class Api:
             return _missing(f'no slot "{name}" in namespace "{namespace}": /api/v1/pool lists those that are')
         events = source.events.of_slot(namespace, name) if source.events else None
         document = Machine(**self._listing(snapshot.at), **_fields(self._details.of(machine, snapshot)), events=events)
-        return Response(HTTPStatus.OK, _JSON, encoded(document))
+        return web.Response(body=encoded(document), content_type=_JSON)
 
     def _head(self, at: datetime) -> dict[str, Any]:
         standing = self._source.standing()
@@ -106,5 +111,6 @@ def _fields(report: Counts | PoolReport | Detail) -> dict[str, Any]:
     return {field.name: getattr(report, field.name) for field in fields(report)}
 
 
-def _missing(why: str) -> Response:
-    return Response(HTTPStatus.NOT_FOUND, _JSON, json.dumps({"apiVersion": "v1", "error": why}).encode())
+def _missing(why: str) -> web.Response:
+    body = json.dumps({"apiVersion": "v1", "error": why}).encode()
+    return web.Response(status=HTTPStatus.NOT_FOUND, body=body, content_type=_JSON)

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+import hashlib
+from dataclasses import dataclass
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from aiohttp import web
+
 from homelab_autoscaler.install.rights import PAGE_SERVICE
-from homelab_autoscaler.page.access import AddressRefusedError, TokenAccess, foreign_host
-from homelab_autoscaler.runtime.http import HttpServer, first_of, parse_address
+from homelab_autoscaler.page.access import ACCESS_CHECK, AddressRefusedError, TokenAccess, check_host
+from homelab_autoscaler.runtime.http import parse_address
+from homelab_autoscaler.runtime.http.server import HttpServer, compress
 from homelab_autoscaler.runtime.webhook import ManagedCertificates, ManagedCertificatesOptions
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
     from datetime import datetime
 
+    from aiohttp.typedefs import Handler
+
     from homelab_autoscaler.runtime import Manager
-    from homelab_autoscaler.runtime.http import Request, Response, Route, Stream
 
 HEADERS: Final = {
     "Content-Security-Policy": (
@@ -28,7 +34,7 @@ HEADERS: Final = {
     "Cache-Control": "no-store",
 }
 MAX_CONNECTIONS: Final = 128
-"""Each has a thread. Room for every stream, and for three times as many that load."""
+"""Room for every stream, and for three times as many that load."""
 _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
 
@@ -55,28 +61,24 @@ class PageServer(HttpServer):
 
     name = "page"
 
-    def __init__(self, address: str, routes: Sequence[Route], protection: Protection | None = None) -> None:
+    def __init__(self, address: str, routes: Sequence[web.RouteDef], protection: Protection | None = None) -> None:
         if protection is None and not _is_loopback(address):
             raise AddressRefusedError(f'at "{address}" others could read the page unasked: write localhost:PORT')
-        self._refusal: Route = protection.access.refusal if protection else foreign_host
-        self._route = first_of(routes)
+        app = web.Application(middlewares=[_authorize, compress, _etag])
+        app[ACCESS_CHECK] = protection.access.check if protection else check_host
+        app.on_response_prepare.append(_set_security_headers)
+        app.add_routes(routes)
         self._protection = protection
         tls = protection.certificates.context if protection else None
-        super().__init__(self.name, address, [self._answer], headers=HEADERS, tls=tls, max_connections=MAX_CONNECTIONS)
+        super().__init__(self.name, address, app, tls=tls, max_connections=MAX_CONNECTIONS)
 
     def expiry(self) -> dict[str, datetime]:
         """The end of the certificate in use, under its role; empty on loopback."""
         return self._protection.certificates.expiry() if self._protection else {}
 
-    def _answer(self, request: Request) -> Response | None:
-        response = self._refusal(request) or self._route(request)
-        if response is None or isinstance(response.body, bytes):
-            return response
-        return replace(response, body=_WhileAllowed(response.body, lambda: self._refusal(request) is None))
-
 
 def serve_page(
-    manager: Manager, address: str, routes: Sequence[Route], namespace: str, hosts: Sequence[str] = ()
+    manager: Manager, address: str, routes: Sequence[web.RouteDef], namespace: str, hosts: Sequence[str] = ()
 ) -> PageServer:
     """Let every replica serve the routes once its caches are filled; beyond loopback with TLS and tokens.
 
@@ -111,18 +113,23 @@ def _is_loopback(address: str) -> bool:
     return parse_address(address)[0] in _LOOPBACK
 
 
-@dataclass(frozen=True, slots=True)
-class _WhileAllowed:
-    """A Stream that ends with its reader's token or right."""
+async def _set_security_headers(_: web.Request, response: web.StreamResponse) -> None:
+    response.headers.update(HEADERS)
 
-    stream: Stream
-    allowed: Callable[[], bool]
 
-    def on_ready(self, wake: Callable[[], None]) -> None:
-        self.stream.on_ready(wake)
+@web.middleware
+async def _authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
+    if rejection := await request.app[ACCESS_CHECK](request):
+        raise rejection()
+    return await handler(request)
 
-    def take(self) -> bytes | None:
-        return self.stream.take() if self.allowed() else None
 
-    def close(self) -> None:
-        self.stream.close()
+@web.middleware
+async def _etag(request: web.Request, handler: Handler) -> web.StreamResponse:
+    response = await handler(request)
+    if isinstance(response, web.Response) and response.status == HTTPStatus.OK and isinstance(response.body, bytes):
+        tag = hashlib.sha256(response.body).hexdigest()[:24]
+        if any(known.value in {tag, "*"} for known in request.if_none_match or ()):
+            response = web.Response(status=HTTPStatus.NOT_MODIFIED, headers={"Vary": "Accept-Encoding"})
+        response.headers["ETag"] = f'W/"{tag}"'  # Weak, because it is the same with and without gzip.
+    return response

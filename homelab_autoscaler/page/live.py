@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_autoscaler.page.board import Board
+from homelab_autoscaler.page.rendering import html_page
 from homelab_autoscaler.page.streams import Streams
 
 if TYPE_CHECKING:
+    from aiohttp import web
+
     from homelab_autoscaler.page.source import Source
-    from homelab_autoscaler.runtime.http import Request, Response
     from homelab_autoscaler.schedule.reading import Readings
 
 _log = structlog.get_logger("homelab_autoscaler.page")
@@ -31,13 +33,13 @@ class Live:
         self._lock = threading.Lock()
         self._running = False
 
-    def stream(self, _: Request) -> Response:
-        """A route: the present state's number, then every change."""
-        greeting = self.board.greeting()
-        response = self._streams.open(greeting)
-        if self.board.greeting() != greeting:  # A change came in between.
-            self._streams.publish(self.board.greeting())
-        return response
+    def page(self) -> web.Response:
+        """Return the overview page."""
+        return html_page("Machines", self._source.clock.now(), self.board.page())
+
+    async def stream(self, request: web.Request) -> web.StreamResponse:
+        """Stream the current revision number, and then every change."""
+        return await self._streams.serve(request, self.board.greeting)
 
     def _readers_changed(self) -> None:
         with self._lock:

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.facts.machine import machine_named
 from homelab_autoscaler.facts.snapshot import cached
-from homelab_autoscaler.page.early import HTML
-from homelab_autoscaler.page.rendering import render
+from homelab_autoscaler.page.rendering import html_page, render
 from homelab_autoscaler.page.streams import MAX_STREAMS
-from homelab_autoscaler.runtime.http import Request, Response
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 
 if TYPE_CHECKING:
+    from aiohttp import web
+
     from homelab_autoscaler.facts.detail import Details
     from homelab_autoscaler.page.source import Source
 
@@ -28,12 +28,11 @@ class MachinePages:
         self._lock = threading.Lock()
         self._kept: LruTable[tuple[object, bytes]] = LruTable(MAX_STREAMS)
 
-    def answer(self, _: Request, path: str) -> Response:
-        """For `NAMESPACE/NAME`."""
-        namespace, _slash, name = path.rstrip("/").partition("/")
+    def page(self, namespace: str, name: str) -> web.Response:
+        """Return the page of a slot, with status 404 if the slot does not exist."""
         with self._lock:
             status, rest = self._rest(namespace, name)
-        return Response(status, HTML, render("opening", "opening", name, self._source.clock.now()).encode() + rest)
+        return html_page(name, self._source.clock.now(), rest, status)
 
     def _rest(self, namespace: str, name: str) -> tuple[HTTPStatus, bytes]:
         source = self._source

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import threading
-import zlib
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
@@ -41,8 +39,6 @@ class RecentEvent:
 class RecentEvents:
     """The last 64 of each slot, and of everything. Give `record` to `EventRecorder.on_event`.
 
-    Those of a slot are kept as one compressed block: its boots read much alike.
-
     Args:
         since: from when on events are known.
         on_change: called after each event, in the thread that recorded it.
@@ -52,48 +48,32 @@ class RecentEvents:
         self.since = since
         self._on_change = on_change
         self._lock = threading.Lock()
-        self._slots: LruTable[bytes] = LruTable(_SLOTS)
-        self._latest: deque[bytes] = deque(maxlen=KEPT)
+        self._slots: LruTable[deque[RecentEvent]] = LruTable(_SLOTS)
+        self._latest: deque[RecentEvent] = deque(maxlen=KEPT)
 
     def record(self, obj: KubeObject, seen: Observation) -> None:
         """Keep an event; that of a claim, a reclaim or a schedule counts for its slot. A repetition moves it up."""
         slot = slot_of(obj)
-        said = json.dumps([seen.type, seen.reason, seen.message, obj.resource.kind, obj.namespace, obj.name, slot])
-        line = f"{int(seen.at.timestamp())} {said}".encode()
+        at = seen.at.astimezone(UTC).replace(microsecond=0)
+        event = RecentEvent(at, seen.type, seen.reason, seen.message, obj.resource.kind, obj.namespace, obj.name, slot)
         with self._lock:
-            _append(self._latest, line)
+            _append(self._latest, event)
             if slot is not None:
-                key = f"{obj.namespace}/{slot}"
-                lines = self._lines(key)
-                _append(lines, line)
-                # A small window and table: the usual ones take 256 KiB for each call.
-                packer = zlib.compressobj(wbits=12, memLevel=4)
-                self._slots.put(key, packer.compress(b"\n".join(lines)) + packer.flush())
+                _append(self._slots.get_or_make((obj.namespace, slot), lambda: deque(maxlen=KEPT)), event)
         self._on_change()
 
     def of_slot(self, namespace: str, name: str) -> list[RecentEvent]:
-        """Newest first."""
+        """Return the events of one slot, newest first."""
         with self._lock:
-            lines = self._lines(f"{namespace}/{name}")
-        return [_read(line) for line in reversed(lines)]
+            return list(reversed(self._slots.get((namespace, name)) or ()))
 
     def latest(self) -> list[RecentEvent]:
-        """Of all objects, groups too; newest first."""
+        """Return the events of all objects, newest first."""
         with self._lock:
-            lines = list(self._latest)
-        return [_read(line) for line in reversed(lines)]
-
-    def _lines(self, key: str) -> deque[bytes]:
-        block = self._slots.get(key)
-        return deque(zlib.decompress(block).split(b"\n") if block else (), maxlen=KEPT)
+            return list(reversed(self._latest))
 
 
-def _append(lines: deque[bytes], line: bytes) -> None:
-    if lines and lines[-1].partition(b" ")[2] == line.partition(b" ")[2]:
-        lines.pop()
-    lines.append(line)
-
-
-def _read(line: bytes) -> RecentEvent:
-    at, _, said = line.partition(b" ")
-    return RecentEvent(datetime.fromtimestamp(int(at), UTC), *json.loads(said))
+def _append(events: deque[RecentEvent], event: RecentEvent) -> None:
+    if events and replace(events[-1], at=event.at) == event:
+        events.pop()
+    events.append(event)

@@ -6,6 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
 
+from aiohttp import web
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
@@ -25,10 +26,16 @@ def render(template: str, macro: str, *values: object) -> Markup:
     return made
 
 
+def html_page(title: str, now: datetime, content: bytes, status: int = 200) -> web.Response:
+    """Return a response with the common page header followed by `content`."""
+    body = render("opening", "opening", title, now).encode() + content
+    return web.Response(status=status, body=body, content_type="text/html", charset="utf-8")
+
+
 @cache
 def _environment() -> Environment:
     made = Environment(
-        loader=PackageLoader("homelab_autoscaler.page"),
+        loader=PackageLoader(__package__),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,

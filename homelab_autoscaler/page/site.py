@@ -1,65 +1,84 @@
-"""Which path is answered by what. Templates and facts are imported with the first request that needs them."""
+"""The routes of the web UI and the JSON API."""
 
-# ruff: noqa: PLC0415, PLW0108 - a manager at which nobody looks does not pay for its page
+# ruff: noqa: PLC0415 - templates and views are imported on the first request, to save memory if the UI is never opened
 
 from __future__ import annotations
 
+import asyncio
 import threading
-from http import HTTPStatus
 from importlib.resources import files
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from aiohttp import web
+
 from homelab_autoscaler.page.access import DASHBOARD
-from homelab_autoscaler.page.early import early_response
-from homelab_autoscaler.runtime.http import Request, Response, Route, exact_route, plain, prefix_route
 from homelab_autoscaler.schedule.reading import Readings
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_autoscaler.page.api import Api
     from homelab_autoscaler.page.live import Live
     from homelab_autoscaler.page.machine_page import MachinePages
     from homelab_autoscaler.page.source import Source
 
 _STATIC: Final = {"page.css": "text/css", "page.js": "text/javascript", "icon.svg": "image/svg+xml"}
+_SLASH: Final = "{slash:/?}"
 
 
-class _Parts(NamedTuple):
+class _Views(NamedTuple):
     live: Live
     machines: MachinePages
     api: Api
 
 
 class Site:
-    """The page and its JSON, as `routes` for a PageServer.
+    """The web UI and the JSON API. Pass `routes` to a `PageServer`.
 
     Args:
-        source: of the facts.
-        flags: by which a command that is copied from the page finds the cluster that the page shows.
+        source: Provides the data to show.
+        flags: Added to the commands that the UI offers for copying, so that they reach the cluster that is shown.
     """
 
     def __init__(self, source: Source, flags: tuple[str, ...] = ()) -> None:
         self._flags = flags
         self._source = source
         self._lock = threading.Lock()
-        self._made: _Parts | None = None
-        self.routes: list[Route] = [
-            exact_route("/", lambda _: plain(HTTPStatus.FOUND, DASHBOARD, {"Location": DASHBOARD})),
-            exact_route(DASHBOARD, self._pool),
-            exact_route(f"{DASHBOARD}/stream", lambda request: self._parts().live.stream(request)),
-            prefix_route(f"{DASHBOARD}/machines/", lambda request, path: self._parts().machines.answer(request, path)),
-            prefix_route(f"{DASHBOARD}/static/", _static),
-            prefix_route("/api/v1/", lambda request, path: self._parts().api.answer(request, path)),
+        self._views: _Views | None = None
+        self.routes = [
+            web.get("/", _redirect_to_dashboard),
+            web.get(f"{DASHBOARD}/stream{_SLASH}", self._stream, allow_head=False),
+            web.get(f"{DASHBOARD}/static/{{name}}", _static_file),
+            self._route(DASHBOARD, lambda views, _: views.live.page()),
+            self._route(
+                f"{DASHBOARD}/machines/{{namespace}}/{{name}}",
+                lambda views, path: views.machines.page(path["namespace"], path["name"]),
+            ),
+            self._route("/api/v1/summary", lambda views, _: views.api.summary()),
+            self._route("/api/v1/pool", lambda views, _: views.api.pool()),
+            self._route("/api/v1/schema", lambda views, _: views.api.schema()),
+            self._route(
+                "/api/v1/machines/{namespace}/{name}",
+                lambda views, path: views.api.machine(path["namespace"], path["name"]),
+            ),
+            self._route("/api/v1/{unknown:.*}", lambda views, _: views.api.unknown_path()),
         ]
 
-    def _pool(self, request: Request) -> Response:
-        from homelab_autoscaler.page.rendering import render
+    def _route(self, path: str, render: Callable[[_Views, dict[str, str]], web.Response]) -> web.RouteDef:
+        """Return a route that renders its response in a worker thread."""
 
-        opening = render("opening", "opening", "Machines", self._source.clock.now()).encode()
-        return early_response(request, opening, lambda: self._parts().live.board.page())
+        async def handle(request: web.Request) -> web.Response:
+            return await asyncio.to_thread(lambda: render(self._load_views(), request.match_info))
 
-    def _parts(self) -> _Parts:
+        return web.get(path + _SLASH, handle)
+
+    async def _stream(self, request: web.Request) -> web.StreamResponse:
+        views = await asyncio.to_thread(self._load_views)
+        return await views.live.stream(request)
+
+    def _load_views(self) -> _Views:
         with self._lock:
-            if self._made is None:
+            if self._views is None:
                 from homelab_autoscaler.facts.detail import Details
                 from homelab_autoscaler.page.api import Api
                 from homelab_autoscaler.page.live import Live
@@ -67,14 +86,19 @@ class Site:
 
                 source, readings = self._source, Readings()
                 details = Details(source.client, source.clock, source.settings, readings, self._flags)
-                self._made = _Parts(
+                self._views = _Views(
                     Live(source, readings), MachinePages(source, details), Api(source, details, readings)
                 )
-            return self._made
+            return self._views
 
 
-def _static(_: Request, name: str) -> Response | None:
+async def _redirect_to_dashboard(_: web.Request) -> web.Response:
+    raise web.HTTPFound(DASHBOARD)
+
+
+async def _static_file(request: web.Request) -> web.Response:
+    name = request.match_info["name"]
     if name not in _STATIC:
-        return None
-    body = (files("homelab_autoscaler.page") / "static" / name).read_bytes()
-    return Response(HTTPStatus.OK, f"{_STATIC[name]}; charset=utf-8", body)
+        raise web.HTTPNotFound
+    body = (files(__package__) / "static" / name).read_bytes()
+    return web.Response(body=body, content_type=_STATIC[name], charset="utf-8")

@@ -1,114 +1,117 @@
-"""Server-sent events: bytes that were made once, handed to everybody who listens."""
+"""Server-sent events. Each event is encoded once and sent to all connected clients."""
 
 from __future__ import annotations
 
+import asyncio
 import re
 import threading
-from http import HTTPStatus
+from collections import deque
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.runtime.http import Response, plain
+from aiohttp import web
+
+from homelab_autoscaler.page.access import is_authorized
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 MAX_STREAMS: Final = 32
 RETRY_AFTER: Final = 15
-"""Seconds after which a reader that found no place may ask again."""
+"""Seconds after which a rejected client may try again."""
 QUEUE_EVENTS: Final = 64
 QUEUE_BYTES: Final = 1 << 20
-"""A reader for which this many events or bytes wait when the next one comes has fallen behind."""
-_SIGN_OF_LIFE: Final = b":\n\n"
+"""A client has fallen behind when its queue reaches this size or `QUEUE_EVENTS` events."""
+_KEEPALIVE: Final = b":\n\n"
+_KEEPALIVE_INTERVAL: Final = 25.0
+"""Seconds. Proxies often close a connection that is idle for 30 or 60 seconds."""
 
 
 def event(name: str, data: str) -> bytes:
-    """One event on the wire. No line break in `data` can end it or begin another."""
+    """Encode one event. A line break in `data` cannot end the event or start another."""
     lines = "".join(f"data: {line}\n" for line in re.split(r"\r\n|\r|\n", data))
     return f"event: {name}\n{lines}\n".encode()
 
 
 RELOAD: Final = event("reload", "load anew")
-"""The last thing that a reader hears which has missed something."""
+"""The last event for a client that has fallen behind."""
 
 
 class Streams:
-    """The open streams of one server. It has no thread; streams end with their connections, so with the server.
+    """The open event streams of one server.
 
     Args:
-        on_change: called when the first reader has come and when the last has left; ask `listening` then.
+        on_change: Called after a client has connected or disconnected, if that changed `listening`.
     """
 
     def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
         self._on_change = on_change
         self._lock = threading.Lock()
-        self._readers: set[_Reader] = set()
+        self._queues: dict[EventQueue, asyncio.AbstractEventLoop] = {}
 
     @property
     def listening(self) -> bool:
-        """Whether any stream is open: if none is, nothing needs to be rendered."""
-        return bool(self._readers)
+        """Whether any client is connected."""
+        return bool(self._queues)
 
-    def open(self, first: bytes = b"") -> Response:
-        """A stream of `first` and all that is published from now on, for a route to return; 503 when 32 are open."""
+    async def serve(self, request: web.Request, first: Callable[[], bytes] = lambda: _KEEPALIVE) -> web.StreamResponse:
+        """Send `first()` and then every published event, until the client disconnects or loses its permission."""
+        if len(self._queues) >= MAX_STREAMS:
+            raise web.HTTPServiceUnavailable(
+                text=f"{MAX_STREAMS} streams are open already\n", headers={"Retry-After": str(RETRY_AFTER)}
+            )
+        response = web.StreamResponse(headers={"Content-Type": "text/event-stream", "X-Accel-Buffering": "no"})
+        queue = EventQueue()
         with self._lock:
-            if len(self._readers) >= MAX_STREAMS:
-                full = f"{MAX_STREAMS} streams are open already"
-                return plain(HTTPStatus.SERVICE_UNAVAILABLE, full, {"Retry-After": str(RETRY_AFTER)})
-            reader = _Reader(first, self._leave)
-            self._readers.add(reader)
-            alone = len(self._readers) == 1
-        if alone:
-            self._on_change()
-        return Response(HTTPStatus.OK, "text/event-stream", reader, {"X-Accel-Buffering": "no"})
+            self._queues[queue] = asyncio.get_running_loop()
+        try:
+            if len(self._queues) == 1:
+                self._on_change()
+            chunk: bytes | None = first()  # Called after subscribing, so that no change is missed.
+            with suppress(ConnectionError):
+                await response.prepare(request)
+                while chunk is not None and await is_authorized(request):
+                    await response.write(chunk)
+                    chunk = await queue.get()
+        finally:
+            with self._lock:
+                del self._queues[queue]
+            if not self._queues:
+                self._on_change()
+        return response
 
     def publish(self, events: bytes) -> None:
-        """Hand whole events (see `event`) to every reader. Never waits for one."""
+        """Queue encoded events for every client. Any thread may call this, and it does not wait for clients."""
         with self._lock:
-            for reader in self._readers:
-                reader.put(events)
-
-    def _leave(self, reader: _Reader) -> None:
-        with self._lock:
-            last = self._readers == {reader}
-            self._readers.discard(reader)
-        if last:
-            self._on_change()
+            for queue, loop in self._queues.items():
+                loop.call_soon_threadsafe(queue.put, events)
 
 
-class _Reader:
-    """What waits for one connection. A Stream."""
+class EventQueue:
+    """The unsent events of one client. On overflow they are replaced by `RELOAD`, and the stream ends."""
 
-    def __init__(self, first: bytes, leave: Callable[[_Reader], None]) -> None:
-        self._leave = leave
-        self._lock = threading.Lock()
-        self._waiting = [first] if first else []
-        self._behind = False
-        self._wake: Callable[[], None] = lambda: None
+    def __init__(self) -> None:
+        self._events: deque[bytes] = deque()
+        self._overflowed = False
+        self._added = asyncio.Event()
 
     def put(self, events: bytes) -> None:
-        with self._lock:
-            if self._behind:
-                return
-            if len(self._waiting) >= QUEUE_EVENTS or sum(map(len, self._waiting)) >= QUEUE_BYTES:
-                self._waiting, self._behind = [RELOAD], True
-            else:
-                self._waiting.append(events)
-            if len(self._waiting) == 1:
-                self._wake()
+        """Add encoded events. Call this only on the event loop."""
+        if self._overflowed:
+            return
+        if len(self._events) >= QUEUE_EVENTS or sum(map(len, self._events)) >= QUEUE_BYTES:
+            self._events, self._overflowed = deque([RELOAD]), True
+        else:
+            self._events.append(events)
+        self._added.set()
 
-    def on_ready(self, wake: Callable[[], None]) -> None:
-        with self._lock:
-            self._wake = wake
-
-    def take(self) -> bytes | None:
-        with self._lock:
-            if not self._waiting:
-                return None if self._behind else _SIGN_OF_LIFE
-            # One at a time: joining them would be a copy for each reader.
-            taken = self._waiting.pop(0)
-            if self._waiting or self._behind:
-                self._wake()
-            return taken
-
-    def close(self) -> None:
-        self._leave(self)
+    async def get(self) -> bytes | None:
+        """Return the next events, a keepalive comment after an idle period, or None at the end of the stream."""
+        if not self._events:
+            if self._overflowed:
+                return None
+            self._added.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_KEEPALIVE_INTERVAL):
+                    await self._added.wait()
+        return self._events.popleft() if self._events else _KEEPALIVE

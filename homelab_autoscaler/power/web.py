@@ -8,12 +8,13 @@ import ssl
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import urlencode
 
+import requests
 import urllib3
-from urllib3.exceptions import HTTPError, MaxRetryError, NewConnectionError, SSLError
+from requests.adapters import HTTPAdapter
+from requests.auth import HTTPDigestAuth
+from urllib3.exceptions import ConnectTimeoutError, HTTPError, MaxRetryError, NewConnectionError
 
-from homelab_autoscaler.power.digest import digest_answer
 from homelab_autoscaler.power.driver import (
     BusyError,
     ConnectError,
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
     from homelab_api.drivers import WebDevice
     from homelab_autoscaler.power.driver import Tools
+    from homelab_autoscaler.power.redaction import Redactor
 
 _CONNECT: Final = 5.0
 _READ: Final = 20.0
@@ -52,6 +54,34 @@ class Answer:
 def basic(user: str, password: str) -> dict[str, str]:
     """The header of a request that carries its credentials."""
     return {"Authorization": f"Basic {base64.b64encode(f'{user}:{password}'.encode()).decode()}"}
+
+
+class _DeviceAdapter(HTTPAdapter):
+    """Applies the slot's TLS settings. It also sees the request that `HTTPDigestAuth` repeats with credentials."""
+
+    def __init__(self, tls_options: dict[str, Any], redactor: Redactor) -> None:
+        super().__init__()
+        self._tls_options = tls_options
+        self._redactor = redactor
+        self.reuse_connections = True
+
+    def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
+        host, _ = super().build_connection_pool_key_attributes(request, verify, cert)
+        return host, self._tls_options
+
+    def cert_verify(self, conn: Any, url: Any, verify: Any, cert: Any) -> None:
+        """Do nothing. The base class would trust the public CAs of `certifi` in addition to the configured CA."""
+
+    def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
+        self._redactor.add(str(request.headers.get("Authorization", "")).partition(" ")[2])
+        if not self.reuse_connections:
+            self.close()
+        return super().send(request, *args, **kwargs)
+
+
+class _DeviceSession(requests.Session):
+    def get_redirect_target(self, resp: requests.Response) -> None:
+        """Report no redirects. `WebClient` decides which ones are safe to follow."""
 
 
 class WebClient:
@@ -83,8 +113,11 @@ class WebClient:
         elif device.insecure_skip_verify:
             urllib3.disable_warnings()
             trust |= {"cert_reqs": ssl.CERT_NONE}
-        timeout = urllib3.Timeout(connect=_CONNECT, read=_READ)
-        self._pool = urllib3.PoolManager(retries=False, timeout=timeout, **trust)
+        self._adapter = _DeviceAdapter(trust, tools.redactor)
+        self._session = _DeviceSession()
+        self._session.trust_env = False  # A proxy from the environment would receive the credentials.
+        for scheme in ("http://", "https://"):
+            self._session.mount(scheme, self._adapter)
 
     def get(self, path: str) -> Answer:
         """Ask what changes nothing; raises as `request`."""
@@ -114,50 +147,39 @@ class WebClient:
             BusyError, RefusedError: the device says no.
             UnprovenError: a command was sent, and no answer came.
         """
-        headers = dict(self._headers)
-        data: bytes | None = None
-        if form is not None:
-            data, headers["Content-Type"] = urlencode(form).encode(), "application/x-www-form-urlencoded"
-        elif body is not None:
-            data, headers["Content-Type"] = json.dumps(body).encode(), "application/json"
-        answer = self._send(method, path, data, headers, command=command)
-        if answer.status == HTTPStatus.UNAUTHORIZED and self._login:
-            headers["Authorization"] = self._credentials(answer.headers.getlist("WWW-Authenticate"), method, path)
-            answer = self._send(method, path, data, headers, command=command)
-        location = str(answer.headers.get("Location", "")).removeprefix(self._address)
-        if not command and answer.status in _MOVED and location.startswith("/"):
-            answer = self._send(method, location, data, headers, command=command)
+        request = requests.Request(method, headers=dict(self._headers), data=form, json=body)
+        if self._login:
+            request.auth = HTTPDigestAuth(*self._login)
+        answer = self._send(request, path, command=command)
+        offers_digest = "digest" in answer.headers.get("WWW-Authenticate", "").lower()
+        if answer.status_code == HTTPStatus.UNAUTHORIZED and self._login and not offers_digest:
+            request.headers.update(basic(*self._login))
+            answer = self._send(request, path, command=command)
+        location = answer.headers.get("Location", "").removeprefix(self._address)
+        if not command and answer.status_code in _MOVED and location.startswith("/"):
+            answer = self._send(request, location, command=command)
         return self._judged(answer, command=command)
 
-    def _credentials(self, challenges: list[str], method: str, path: str) -> str:
-        """What the device asks for; the strongest that both sides know."""
-        assert self._login is not None
-        for algorithm in ("SHA-256", "MD5"):
-            for challenge in challenges:
-                found = digest_answer(challenge, algorithm, method, path, self._login)
-                if found:
-                    return found
-        return basic(*self._login)["Authorization"]
-
-    def _send(
-        self, method: str, path: str, data: bytes | None, headers: Mapping[str, str], *, command: bool
-    ) -> urllib3.BaseHTTPResponse:
+    def _send(self, request: requests.Request, path: str, *, command: bool) -> requests.Response:
         if not path.startswith("/"):
             raise RefusedError(f"{self._address} names another host: nothing is sent there")
-        self._redactor.add(headers.get("Authorization", "").partition(" ")[2])
-        if command:
-            # A connection that the device has just closed would leave open whether the command arrived.
-            self._pool.clear()
+        request.url = self._address + path
+        # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
+        self._adapter.reuse_connections = not command
         try:
-            return self._pool.request(method, self._address + path, body=data, headers=headers, redirect=False)
-        except (SSLError, ssl.SSLError) as error:
+            return self._session.send(request.prepare(), timeout=(_CONNECT, _READ))
+        except KeyError as error:  # HTTPDigestAuth does not validate the challenge.
             raise CredentialsError(
-                f"the certificate of {self._address} is not the expected one ({self._short(error)}): check "
-                "caSecretName or certificateSha256"
+                f"{self._address} sent a Digest challenge without {error}: check the address and the device's firmware"
             ) from error
-        except HTTPError as error:
-            cause = error.reason if isinstance(error, MaxRetryError) else error
-            if not command or isinstance(cause, NewConnectionError | urllib3.exceptions.ConnectTimeoutError):
+        except requests.exceptions.SSLError as error:
+            raise CredentialsError(
+                f"the certificate of {self._address} is not the expected one ({self._short(_root_cause(error))}): "
+                "check caSecretName or certificateSha256"
+            ) from error
+        except (requests.RequestException, HTTPError) as error:
+            cause = _root_cause(error)
+            if not command or isinstance(cause, NewConnectionError | ConnectTimeoutError):
                 raise ConnectError(
                     f"{self._address} does not answer ({self._short(cause)}): check address and network"
                 ) from error
@@ -165,28 +187,35 @@ class WebClient:
                 f"{self._address} took the command and did not answer ({self._short(cause)})"
             ) from error
 
-    def _judged(self, answer: urllib3.BaseHTTPResponse, *, command: bool) -> Answer:
-        text = answer.data.decode("utf-8", "replace")
-        if answer.status < HTTPStatus.MULTIPLE_CHOICES:
+    def _judged(self, answer: requests.Response, *, command: bool) -> Answer:
+        text = answer.content.decode("utf-8", "replace")
+        if answer.status_code < HTTPStatus.MULTIPLE_CHOICES:
             try:
-                return Answer(answer.status, json.loads(text) if text else None)
+                return Answer(answer.status_code, json.loads(text) if text else None)
             except ValueError:
-                return Answer(answer.status, text)
-        if answer.status in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
+                return Answer(answer.status_code, text)
+        if answer.status_code in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
             raise CredentialsError(
-                f"{self._address} refuses the credentials ({answer.status}): check the Secret and the user's rights"
+                f"{self._address} refuses the credentials ({answer.status_code}): "
+                "check the Secret and the user's rights"
             )
-        busy = answer.status in _BUSY or (not command and answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR)
+        busy = answer.status_code in _BUSY or (not command and answer.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR)
         kind = BusyError if busy else RefusedError
         said = self._redactor.excerpt(_message(text) or answer.reason or "nothing more", _LONGEST)
-        raise kind(f"{self._address} answered {answer.status}: {said}")
+        raise kind(f"{self._address} answered {answer.status_code}: {said}")
 
     def _short(self, error: BaseException | None) -> str:
         return self._redactor.excerpt(f"{type(error).__name__}: {error}", _LONGEST)
 
     def close(self) -> None:
         """End the connection."""
-        self._pool.clear()
+        self._session.close()
+
+
+def _root_cause(error: Exception) -> BaseException | None:
+    """Return the urllib3 error that `requests` wrapped. It shows whether a connection was established."""
+    cause = error.args[0] if error.args and isinstance(error.args[0], HTTPError) else error
+    return cause.reason if isinstance(cause, MaxRetryError) else cause
 
 
 def _message(text: str) -> str:

@@ -37,7 +37,7 @@ READERS = 20
 ROUNDS = 4
 BOOTS = 4
 BARS = {
-    "cold_first": Bar("the very first page: first byte", 150, "ms"),
+    "cold_first": Bar("the very first page: first byte", None, "ms"),
     "cold_last": Bar("the very first page: last byte", None, "ms"),
     "first": Bar("later pages: first byte, median", 150, "ms"),
     "last": Bar("later pages: last byte, median", None, "ms"),

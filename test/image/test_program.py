@@ -95,7 +95,7 @@ def test_what_cannot_run_here_says_why_in_one_line(program, command, code, hint)
 def test_it_holds_no_installer_and_nothing_large_that_is_never_imported(program):
     files = json.loads(program.python(FILES))
     tops = {name.partition("/")[0] for name in files}
-    assert not tops & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp", "kube_sandbox"}
+    assert not tops & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
     assert sum(size for name, size in files.items() if name.startswith("kubernetes/")) < 3e6
     assert sum(files.values()) < 90e6
 

@@ -4,11 +4,12 @@ import contextlib
 import http.client
 import queue
 import threading
-from http.server import BaseHTTPRequestHandler
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
+from aiohttp import web
+
 from homelab_autoscaler.runtime import StopSignal
-from homelab_autoscaler.runtime.http import ThreadedServer
 
 PATIENCE = 60
 
@@ -62,7 +63,19 @@ def inbox():
                     self.send_header(*header)
                 self.end_headers()
 
-    server = ThreadedServer("inbox", ("127.0.0.1", 0), Handler)
-    with running(server.serve_until):
-        url = f"http://127.0.0.1:{server.port}/s3cret-topic"
-        yield SimpleNamespace(url=url, answers=answers, next=lambda: posts.get(timeout=PATIENCE), empty=posts.empty)
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}/s3cret-topic"
+        try:
+            yield SimpleNamespace(url=url, answers=answers, next=lambda: posts.get(timeout=PATIENCE), empty=posts.empty)
+        finally:
+            server.shutdown()
+
+
+def text_route(path, text):
+    """Return an aiohttp route that responds with `text`."""
+
+    async def handle(_):
+        return web.Response(text=text)
+
+    return web.get(path, handle)

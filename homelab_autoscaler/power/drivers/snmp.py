@@ -1,20 +1,21 @@
 """An outlet of a switched power distribution unit.
 
-No MIB is loaded: the numbers below are all that is needed, and a MIB compiler takes longer than the outlet. Version 2c
+No vendor MIB is loaded, because the numeric OIDs below are all that is needed. Version 2c
 has no login: a unit that is away and one that does not know the community are silent alike.
 Source: PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB, PDU2-MIB (Raritan); RFC 3416, RFC 3414.
 """
 
 from __future__ import annotations
 
-import secrets
+import asyncio
 import socket
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from pyasn1.codec.ber import decoder, encoder
-from pyasn1.error import PyAsn1Error
-from pysnmp.proto import api
+from pyasn1.type.univ import Integer
+from pysnmp.error import PySnmpError
+from pysnmp.hlapi.v3arch import asyncio as hlapi
+from pysnmp.proto import errind
 
 from homelab_api.drivers import Snmp, SnmpProfile
 from homelab_autoscaler.power.driver import (
@@ -35,7 +36,12 @@ _TRIES: Final = 3
 _WAIT: Final = 2.0
 _NO_RIGHT: Final = frozenset({4, 6, 16, 17})
 """readOnly, noAccess, authorizationError, notWritable."""
-_WIDEST: Final = 65507
+_LOGIN_ERRORS: Final = (
+    errind.UnknownUserName,
+    errind.WrongDigest,
+    errind.DecryptionError,
+    errind.UnsupportedSecurityLevel,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,21 +88,6 @@ _PROFILES: Final[Mapping[SnmpProfile, _Outlet]] = {
 }
 
 
-class _Agent(Protocol):
-    """The unit's side of the conversation."""
-
-    def ask(self, name: str, value: int | None) -> tuple[int, int | None]:
-        """Read, or write a value: the error's number (0 for none), and the value (None: there is no such thing).
-
-        Raises:
-            ConnectError: no answer.
-            CredentialsError: the login is wrong.
-        """
-
-    def close(self) -> None:
-        """End it."""
-
-
 class SnmpDriver(Driver):
     """One outlet."""
 
@@ -107,14 +98,7 @@ class SnmpDriver(Driver):
         super().__init__(settings, tools)
         self._settings = settings
         self._outlet = _PROFILES[settings.profile]
-        community = tools.optional_secret(settings.secret_name, "community")
-        self._agent: _Agent
-        if community is not None:
-            self._agent = _Community(settings, community)
-        else:
-            from homelab_autoscaler.power.snmp_user import UserAgent  # noqa: PLC0415 - it loads a whole engine
-
-            self._agent = UserAgent(settings, tools)
+        self._client = _SnmpClient(settings, tools)
 
     def read(self) -> Says:
         """The outlet's state."""
@@ -137,11 +121,11 @@ class SnmpDriver(Driver):
 
     def close(self) -> None:
         """Close the port."""
-        self._agent.close()
+        self._client.close()
 
     def _ask(self, name: str, value: int | None) -> int | None:
         try:
-            error, found = self._agent.ask(name.format(self._settings.outlet), value)
+            error, found = self._client.request(name.format(self._settings.outlet), value)
         except ConnectError as failure:
             if value is None:
                 raise
@@ -155,58 +139,57 @@ class SnmpDriver(Driver):
         return found
 
 
-class _Community:
-    """Version 2c: a datagram there, a datagram back."""
+class _SnmpClient:
+    """A blocking pysnmp client. It uses v2c if the Secret has a community, and otherwise v3 with SHA-1 and AES-128."""
 
-    def __init__(self, settings: Snmp, community: str) -> None:
-        self._where = (settings.address, settings.port)
-        self._community = community
-        self._words: Any = api.PROTOCOL_MODULES[api.SNMP_VERSION_2C]  # the library has no types
+    def __init__(self, settings: Snmp, tools: Tools) -> None:
+        self._host, self._port = settings.address, settings.port
+        community = tools.optional_secret(settings.secret_name, "community")
+        if community is not None:
+            self._login = hlapi.CommunityData("pdu", community)
+        else:
+            self._login = hlapi.UsmUserData(
+                *(tools.secret(settings.secret_name, key) for key in ("username", "authPassword", "privPassword")),
+                authProtocol=hlapi.USM_AUTH_HMAC96_SHA,
+                privProtocol=hlapi.USM_PRIV_CFB128_AES,
+            )
+        self._runner = asyncio.Runner()
+        self._engine = hlapi.SnmpEngine()
 
-    def ask(self, name: str, value: int | None) -> tuple[int, int | None]:
-        """As `_Agent`."""
-        words = self._words
-        number = secrets.randbelow(2**31)
-        pdu = words.GetRequestPDU() if value is None else words.SetRequestPDU()
-        words.apiPDU.set_defaults(pdu)
-        words.apiPDU.set_request_id(pdu, number)
-        words.apiPDU.set_varbinds(pdu, [(name, words.Null("") if value is None else words.Integer(value))])
-        message = words.Message()
-        words.apiMessage.set_defaults(message)
-        words.apiMessage.set_community(message, self._community)
-        words.apiMessage.set_pdu(message, pdu)
-        answer = words.apiMessage.get_pdu(self._exchanged(encoder.encode(message), number))
-        ((_, found),) = words.apiPDU.get_varbinds(answer)
-        missing = not isinstance(found, words.Integer | words.Gauge32 | words.Unsigned32 | words.Counter32)
-        return int(words.apiPDU.get_error_status(answer)), None if missing else int(found)
+    def request(self, oid: str, value: int | None) -> tuple[int, int | None]:
+        """Read an OID, or write `value` to it.
+
+        Returns:
+            The SNMP error status (0 for success), and the value or None if the OID has no integer value.
+
+        Raises:
+            ConnectError: The PDU did not respond.
+            CredentialsError: The PDU rejected the v3 user or its passwords.
+        """
+        address = f"{self._host}:{self._port}"
+        try:
+            failure, status, _, bindings = self._runner.run(self._send(oid, value))
+        except (OSError, PySnmpError) as error:
+            raise ConnectError(f"nothing answers SNMP at {address} ({error}): check address and network") from error
+        if isinstance(failure, _LOGIN_ERRORS):
+            raise CredentialsError(f"the unit refuses the login ({failure}): check the Secret; SHA and AES are used")
+        if failure:
+            # A PDU does not respond to a wrong community, so that looks the same as a network problem.
+            hint = ", and the community in the Secret" if isinstance(self._login, hlapi.CommunityData) else ""
+            raise ConnectError(f"nothing answers SNMP at {address} ({failure}): check address and network{hint}")
+        result = bindings[0][1] if bindings else None
+        return int(status), int(result) if isinstance(result, Integer) else None
+
+    async def _send(self, oid: str, value: int | None) -> Any:
+        loop = asyncio.get_running_loop()
+        family, _, _, _, address = (await loop.getaddrinfo(self._host, self._port, type=socket.SOCK_DGRAM))[0]
+        transport = hlapi.Udp6TransportTarget if family == socket.AF_INET6 else hlapi.UdpTransportTarget
+        target = await transport.create(address[:2], timeout=_WAIT, retries=_TRIES - 1)
+        binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid), *(() if value is None else (hlapi.Integer(value),)))
+        command = hlapi.get_cmd if value is None else hlapi.set_cmd
+        return await command(self._engine, self._login, target, hlapi.ContextData(), binding, lookupMib=False)
 
     def close(self) -> None:
-        """Nothing is open between two questions."""
-
-    def _exchanged(self, request: bytes, number: int) -> Any:
-        where = f"{self._where[0]}:{self._where[1]}"
-        try:
-            family, kind, _, _, address = socket.getaddrinfo(*self._where, type=socket.SOCK_DGRAM)[0]
-            with socket.socket(family, kind) as port:
-                port.connect(address)
-                port.settimeout(_WAIT)
-                for _ in range(_TRIES):
-                    port.send(request)
-                    answer = self._answer(port, number)
-                    if answer is not None:
-                        return answer
-        except OSError as error:
-            raise ConnectError(f"nothing answers SNMP at {where} ({error}): check address and network") from error
-        raise ConnectError(f"{where} is silent: it is away, or does not know the community in the Secret")
-
-    def _answer(self, port: socket.socket, number: int) -> Any:
-        """The answer to this question; None if none came in time."""
-        while True:
-            try:
-                message, _ = decoder.decode(port.recv(_WIDEST), asn1Spec=self._words.Message())
-            except TimeoutError:
-                return None
-            except PyAsn1Error:
-                continue
-            if self._words.apiPDU.get_request_id(self._words.apiMessage.get_pdu(message)) == number:
-                return message
+        """Close the socket and the event loop."""
+        self._engine.close_dispatcher()
+        self._runner.close()

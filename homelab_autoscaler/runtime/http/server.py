@@ -1,128 +1,197 @@
-"""A small threaded HTTP(S) server: sleeps until something comes, and leaves no thread behind when it ends."""
+"""A manager runnable that serves an aiohttp application on its own event loop."""
 
 from __future__ import annotations
 
-import contextlib
-import selectors
+import asyncio
+import logging
+import re
 import socket
-import threading
-from functools import partial
-from http.server import BaseHTTPRequestHandler, HTTPServer
-from socketserver import BaseServer
-from typing import TYPE_CHECKING, cast
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.runtime.http.listen import listen
-from homelab_autoscaler.runtime.http.lobby import Lobby
-from homelab_autoscaler.runtime.http.occupancy import Occupancy
+import structlog
+from aiohttp import web
+
+from homelab_autoscaler.runtime.http.listen import listen, parse_address
 
 if TYPE_CHECKING:
     import ssl
     from collections.abc import Callable
 
+    from aiohttp.typedefs import Handler
+
     from homelab_autoscaler.runtime.stop import StopSignal
 
-MAX_CONNECTIONS = 64
-_CONNECTION_TIMEOUT = 30.0
+MAX_CONNECTIONS: Final = 64
+MAX_HEADERS: Final = 64
+CLIENT_TIMEOUT: Final = 30.0
+"""Seconds that a client may take to finish the TLS handshake, send its headers, or accept more of a response."""
+_SHUTDOWN_TIMEOUT: Final = 1.0
+_BACKLOG: Final = 1024
+_MIN_COMPRESSED_SIZE: Final = 1024
+_GZIP: Final = re.compile(r"gzip(;q=(1|0\.0*[1-9])[.\d]*)?")
+
+_log = structlog.get_logger("homelab_autoscaler.runtime.http")
+# aiohttp logs each malformed request with a traceback and the offending header, which may contain a token.
+_protocol_log = logging.getLogger("homelab_autoscaler.runtime.http.protocol")
+_protocol_log.disabled = True
 
 
-class ThreadedServer(HTTPServer):
-    """One thread per connection, with TLS if a context is given.
+class HttpServer:
+    """Serves an aiohttp application until it is stopped. The port is bound on construction.
 
-    It listens from construction on; connections are answered once `serve_until` runs.
+    Handlers run blocking work with `asyncio.to_thread`. A handler is cancelled when its client disconnects.
 
     Args:
-        name: of its threads.
-        address: host and port, see `listen`.
-        handler: of one connection.
-        tls: gives the context for the next connection, so that certificates can change while it runs.
-        max_connections: one more than these takes the place of another, see `Occupancy`.
+        name: Prefix for the names of the worker threads.
+        address: `host:port` or `:port`.
+        app: The application to serve.
+        tls: Returns the TLS context for a new connection, so that certificates can change without a restart.
+        workers: Number of threads for blocking work.
+        max_connections: A connection beyond this limit closes the oldest one of the address that has the most.
     """
-
-    request_queue_size = 1024  # Where it overflows, a probe loses a second before it is even seen.
 
     def __init__(
         self,
         name: str,
-        address: tuple[str, int],
-        handler: Callable[..., BaseHTTPRequestHandler],
+        address: str,
+        app: web.Application,
+        *,
         tls: Callable[[], ssl.SSLContext] | None = None,
+        workers: int = 4,
         max_connections: int = MAX_CONNECTIONS,
     ) -> None:
-        # Past the base classes' own socket, which serves one family alone, and their look-up of our own name.
-        BaseServer.__init__(self, address, handler)
-        self._listeners = listen(*address, backlog=self.request_queue_size)
-        self.socket = self._listeners[0]
-        self.server_address = self.socket.getsockname()
-        self.server_name, self.server_port = address[0], int(self.server_address[1])
-        self._name = name
+        app.middlewares.insert(0, _log_failures)
+        app.on_response_prepare.append(_set_common_headers)
+        self._app = app
         self._tls = tls
-        self._lobby = Lobby()
-        self.occupancy = Occupancy(max_connections)
-        for listener in self._listeners:
-            # accept() after a readable event may still find nobody: it must not block then.
-            listener.setblocking(False)
+        self._executor = ThreadPoolExecutor(workers, f"{name}/worker")
+        self._max_connections = max_connections
+        self._peers: dict[socket.socket, str] = {}
+        self._handshakes: set[asyncio.Task[None]] = set()
+        self._listeners = listen(*parse_address(address), backlog=_BACKLOG)
+        self.port: int = self._listeners[0].getsockname()[1]
 
-    @property
-    def port(self) -> int:
-        """The port it listens on."""
-        return self.server_port
+    def run(self, stop: StopSignal) -> None:
+        """Serve until `stop` is set, then close all connections and wait for the worker threads."""
+        try:
+            asyncio.run(self._serve(stop))
+        finally:
+            for listener in self._listeners:
+                listener.close()
 
-    def serve_until(self, stop: StopSignal) -> None:
-        """Serve until stopped; open connections are cut then."""
-        waker, wakened = socket.socketpair()
+    async def _serve(self, stop: StopSignal) -> None:
+        loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+        loop.set_default_executor(self._executor)
+        runner = web.AppRunner(
+            self._app,
+            access_log=None,
+            logger=_protocol_log,
+            handler_cancellation=True,
+            auto_decompress=False,
+            max_headers=MAX_HEADERS,
+            keepalive_timeout=CLIENT_TIMEOUT,  # Also limits the time until the headers are complete.
+            shutdown_timeout=_SHUTDOWN_TIMEOUT,
+        )
+        await runner.setup()
+        assert runner.server is not None
 
         def wake() -> None:
-            # The signal is set before its callbacks run: the loop may have seen it, and closed this, already.
-            with contextlib.suppress(OSError):
-                waker.send(b"x")
+            with suppress(RuntimeError):  # The loop has already ended with an error.
+                loop.call_soon_threadsafe(stopped.set)
 
-        remove = stop.on_set(wake)
-        try:
-            with selectors.DefaultSelector() as selector:
-                for listener in self._listeners:
-                    selector.register(listener, selectors.EVENT_READ)
-                selector.register(wakened, selectors.EVENT_READ)
-                while not stop.is_set():
-                    for key, _ in selector.select(0 if self._lobby else None):
-                        if key.fileobj is not wakened:
-                            self._lobby.fill(cast("socket.socket", key.fileobj))
-                    if self._lobby:
-                        self._admit(*self._lobby.take())
-        finally:
-            remove()
-            self._end()
-            waker.close()
-            wakened.close()
-
-    def _admit(self, connection: socket.socket, address: tuple[str, int]) -> None:
-        connection.settimeout(_CONNECTION_TIMEOUT)
-        thread = threading.Thread(
-            target=self._serve_connection, args=(connection, address), name=f"{self._name}/connection", daemon=True
-        )
-        if self.occupancy.admit(thread, connection, address[0]):
-            thread.start()
-        else:
-            connection.close()
-
-    def _serve_connection(self, connection: socket.socket, address: tuple[str, int]) -> None:
-        wrapped = connection
-        try:
-            if self._tls is not None:
-                secure = partial(self._tls().wrap_socket, server_side=True, do_handshake_on_connect=False)
-                wrapped = self.occupancy.wrap(secure)
-                # The handshake is here, not in accept: a silent client must not keep others out.
-                cast("ssl.SSLSocket", wrapped).do_handshake()
-            self.finish_request(wrapped, address)
-        except (OSError, ValueError):
-            pass  # the other side went away or speaks something else, or we are stopping
-        finally:
-            self.occupancy.leave()
-            self.shutdown_request(wrapped)
-
-    def _end(self) -> None:
+        # aiohttp's sites have no connection limit and keep one TLS context, so connections are accepted here.
         for listener in self._listeners:
-            listener.close()
-        while self._lobby:
-            self._lobby.take()[0].close()
-        for thread in self.occupancy.cut_all():
-            thread.join(timeout=1.0)
+            listener.setblocking(False)
+            loop.add_reader(listener, self._accept, listener, runner.server)
+        unsubscribe = stop.on_set(wake)
+        try:
+            await stopped.wait()
+        finally:
+            unsubscribe()
+            for listener in self._listeners:
+                loop.remove_reader(listener)
+            await self._close_connections(runner.server)
+            await runner.cleanup()
+
+    def _accept(self, listener: socket.socket, server: web.Server) -> None:
+        try:
+            connection, (peer, *_) = listener.accept()
+        except OSError:  # For example, the client has already disconnected.
+            return
+        self._make_room()
+        self._peers[connection] = peer
+        handshake = asyncio.create_task(self._connect(connection, server))
+        self._handshakes.add(handshake)
+        handshake.add_done_callback(self._handshakes.discard)
+
+    def _make_room(self) -> None:
+        # Rejecting the new connection instead would let one client block the kubelet's probes.
+        self._peers = {connection: peer for connection, peer in self._peers.items() if connection.fileno() != -1}
+        if len(self._peers) >= self._max_connections:
+            counts = Counter(self._peers.values())
+            oldest = max(self._peers, key=lambda connection: counts[self._peers[connection]])
+            del self._peers[oldest]
+            _disconnect(oldest)
+
+    async def _connect(self, connection: socket.socket, server: web.Server) -> None:
+        try:
+            context = self._tls() if self._tls else None
+        except Exception as error:  # noqa: BLE001 - the readiness check reports a missing certificate
+            _log.debug("no certificate for a new connection", error=str(error))
+            connection.close()
+            return
+        with suppress(AttributeError, OSError):  # Only Linux has this option. It drops clients that stop reading.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(CLIENT_TIMEOUT * 1000))
+        with suppress(OSError):  # The handshake failed, and asyncio has closed the socket.
+            await asyncio.get_running_loop().connect_accepted_socket(
+                server, connection, ssl=context, ssl_handshake_timeout=CLIENT_TIMEOUT if context else None
+            )
+
+    async def _close_connections(self, server: web.Server) -> None:
+        for connection in self._peers:
+            _disconnect(connection)
+        if self._handshakes:
+            await asyncio.wait(self._handshakes, timeout=_SHUTDOWN_TIMEOUT)
+        for handler in server.connections:
+            if handler.transport is not None:
+                handler.transport.abort()
+
+
+def _disconnect(connection: socket.socket) -> None:
+    """End a connection in any state. The transport that owns the socket sees the end of input and closes it."""
+    with suppress(OSError):
+        connection.shutdown(socket.SHUT_RDWR)
+
+
+@web.middleware
+async def _log_failures(request: web.Request, handler: Handler) -> web.StreamResponse:
+    try:
+        return await handler(request)
+    except web.HTTPException:
+        raise
+    except Exception as error:
+        if request.transport is not None and not request.transport.is_closing():
+            _log.exception("request handler failed", path=request.path)
+        raise web.HTTPInternalServerError(text="the request failed: see the log for the reason\n") from error
+
+
+async def _set_common_headers(_: web.Request, response: web.StreamResponse) -> None:
+    response.headers["X-Content-Type-Options"] = "nosniff"
+    response.headers.popall("Server", None)
+
+
+@web.middleware
+async def compress(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Compress large successful responses with gzip if the client accepts it."""
+    response = await handler(request)
+    if isinstance(response, web.Response) and response.status == HTTPStatus.OK:
+        response.headers["Vary"] = "Accept-Encoding"
+        # aiohttp's own negotiation prefers deflate and ignores `q=0`.
+        accepted = request.headers.get("Accept-Encoding", "").lower().replace(" ", "").split(",")
+        if (response.content_length or 0) >= _MIN_COMPRESSED_SIZE and any(map(_GZIP.fullmatch, accepted)):
+            response.enable_compression(web.ContentCoding.gzip)
+    return response

@@ -11,7 +11,6 @@ from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import NO_RETRY, Client, TokenBucket, Transport
 from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, Engine, record_writes
 from homelab_autoscaler.runtime.health import HealthChecks
-from homelab_autoscaler.runtime.http import HttpServer, health_route, metrics_route
 from homelab_autoscaler.runtime.leaderelection import (
     LeaderElector,
     Leadership,
@@ -28,6 +27,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.controller import Controller
     from homelab_autoscaler.runtime.controller.spec import ControllerSpec
+    from homelab_autoscaler.runtime.http.server import HttpServer
     from homelab_autoscaler.runtime.manager.options import ManagerOptions, Runnable
     from homelab_autoscaler.runtime.reconcile import Reconciler
     from homelab_autoscaler.runtime.stop import StopSignal
@@ -353,17 +353,21 @@ class Manager:
 
     def _http_servers(self) -> list[HttpServer]:
         health, metrics = self.options.health_address, self.options.metrics_address
-        routes = {"health": health_route(self.checks), "metrics": metrics_route(self.metrics.registry)}
+        if health is None and metrics is None:
+            return []
+        # Commands such as `status` import this module and must not pay for loading aiohttp.
+        from homelab_autoscaler.runtime.http.endpoints import monitoring_server  # noqa: PLC0415
+
+        registry = self.metrics.registry
         if health is not None and health == metrics:
-            self.health_server = self.metrics_server = HttpServer("http", health, list(routes.values()))
+            self.health_server = self.metrics_server = monitoring_server(health, checks=self.checks, registry=registry)
             return [self.health_server]
         servers: list[HttpServer] = []
         if health is not None:
-            self.health_server = HttpServer("health", health, [routes["health"]])
+            self.health_server = monitoring_server(health, checks=self.checks)
             servers.append(self.health_server)
         if metrics is not None:
-            # Few: each that is not read from keeps a whole scrape in memory.
-            self.metrics_server = HttpServer("metrics", metrics, [routes["metrics"]], max_connections=16)
+            self.metrics_server = monitoring_server(metrics, registry=registry)
             servers.append(self.metrics_server)
         return servers
 

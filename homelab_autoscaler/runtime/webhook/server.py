@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import io
-import threading
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import TYPE_CHECKING, Protocol
-from urllib.parse import urlsplit
 
 import structlog
+from aiohttp import web
 
-from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
-from homelab_autoscaler.runtime.http import ThreadedServer, parse_address
-from homelab_autoscaler.runtime.http.intake import BoundedHandler
-from homelab_autoscaler.runtime.http.ration import Ration
+from homelab_api.meta import abbreviate
+from homelab_autoscaler.runtime.http.server import CLIENT_TIMEOUT, HttpServer
 from homelab_autoscaler.runtime.webhook import bulk
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
@@ -33,6 +32,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 _LOGGED = 2000
+_MAX_LARGE_BODIES = 2
 _log = structlog.get_logger("homelab_autoscaler.runtime.webhook")
 
 
@@ -67,12 +67,13 @@ class WebhookServer:
         self._certificates = certificates
         self._clock = clock
         self._metrics = metrics
-        self._handlers: dict[str, AdmissionHandler] = {}
+        self._paths: set[str] = set()
         self._serving = False
-        self._bulky = Ration()
-        self._bulky_places = threading.Semaphore(16)  # Those that wait must leave connections to the others.
+        self._large_bodies = asyncio.Semaphore(_MAX_LARGE_BODIES)
+        self._large_worker = ThreadPoolExecutor(1, f"{self.name}/large")
+        self._app = web.Application()
         tls = None if certificates is None else certificates.context
-        self._server = ThreadedServer(self.name, parse_address(address), _handler_for(self), tls)
+        self._server = HttpServer(self.name, address, self._app, tls=tls, workers=8)
 
     @property
     def port(self) -> int:
@@ -85,9 +86,10 @@ class WebhookServer:
         Raises:
             ValueError: the path has no leading slash or is taken.
         """
-        if not path.startswith("/") or path in self._handlers:
+        if not path.startswith("/") or path in self._paths:
             raise ValueError(f'"{path}" cannot be the path of a webhook: no leading slash, or taken')
-        self._handlers[path] = handler
+        self._app.router.add_post(path, partial(self._handle, path, handler))
+        self._paths.add(path)
         self._metrics.webhook_in_flight.labels(path)
 
     def check(self) -> None:
@@ -105,40 +107,50 @@ class WebhookServer:
         """Serve until stopped."""
         self._serving = True
         try:
-            self._server.serve_until(stop)
+            with self._large_worker:
+                self._server.run(stop)
         finally:
             self._serving = False
 
-    def answer(self, path: str, body: bytes) -> tuple[int, bytes]:
-        """HTTP status and body for a posted review."""
-        handler = self._handlers.get(path)
-        if handler is None:
-            return 404, b"no webhook here\n"
+    async def _handle(self, path: str, handler: AdmissionHandler, request: web.Request) -> web.Response:
+        size = request.content_length
+        if size is None:
+            raise web.HTTPLengthRequired(text="Content-Length is needed\n")
+        if size > bulk.BODY_LIMIT:
+            raise web.HTTPRequestEntityTooLarge(bulk.BODY_LIMIT, size, text="the review is too large\n")
+        # `request.read()` would keep the body in memory for as long as the connection stays idle afterwards.
+        try:
+            async with asyncio.timeout(CLIENT_TIMEOUT):
+                if size <= bulk.SMALL_BODY:
+                    return await self._respond(path, handler, await request.content.readexactly(size))
+                # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
+                async with self._large_bodies:
+                    return await self._respond(path, handler, await request.content.readexactly(size))
+        except TimeoutError as error:
+            raise web.HTTPRequestTimeout from error
+
+    async def _respond(self, path: str, handler: AdmissionHandler, body: bytes) -> web.Response:
         metrics = self._metrics
         started = self._clock.monotonic()
         in_flight = metrics.webhook_in_flight.labels(path)
         in_flight.inc()
         status = 500
         try:
-            status, reply = self._decide_in_turn(path, handler, body)
+            if len(body) <= bulk.SMALL_BODY and sum(map(body.count, b"[{,")) <= bulk.FEW_TOKENS:
+                status, reply = await asyncio.to_thread(self._decide, path, handler, body)
+            else:  # Large reviews have their own thread, so that ordinary reviews do not wait for them.
+                future = self._large_worker.submit(self._decide_large, path, handler, body)
+                status, reply = await asyncio.wrap_future(future)
         finally:
             in_flight.dec()
             metrics.webhook_latency.labels(path).observe(max(0.0, self._clock.monotonic() - started))
             metrics.webhook_requests.labels(path, str(status)).inc()
-        return status, reply
+        content_type = "application/json" if reply.startswith(b"{") else "text/plain"
+        return web.Response(status=status, body=reply, content_type=content_type)
 
-    def _decide_in_turn(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
-        """Bulky reviews are decoded one at a time, and no ordinary one waits for them."""
-        if len(body) <= bulk.SMALL_BODY and sum(map(body.count, b"[{,")) <= bulk.FEW_TOKENS:
+    def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
+        if bulk.tokens(body) <= bulk.TOKEN_LIMIT:
             return self._decide(path, handler, body)
-        if not self._bulky_places.acquire(blocking=False):
-            return 503, b"too many large reviews at once\n"
-        try:
-            with self._bulky.turn():
-                if bulk.tokens(body) <= bulk.TOKEN_LIMIT:
-                    return self._decide(path, handler, body)
-        finally:
-            self._bulky_places.release()
         # A denial, since an error would let whoever pads an object pass under the failurePolicy Ignore.
         why = f"the review has more than {bulk.TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
         _log.info("denied", webhook=path, message=why)
@@ -166,41 +178,3 @@ class WebhookServer:
         if not decision.allowed:
             log.info("denied", user=abbreviate(str(request.user), _LOGGED), message=decision.text[:_LOGGED])
         return 200, write_review(request.uid, decision)
-
-
-def _handler_for(owner: WebhookServer) -> type[BoundedHandler]:
-    class Handler(BoundedHandler):
-        timeout = 30
-
-        def do_POST(self) -> None:  # noqa: N802 - as http.server calls it
-            length = self.headers.get("Content-Length", "")
-            if not (length.isdecimal() and len(length) <= MAX_SCALAR_LENGTH):
-                self._send(411, b"Content-Length is needed\n")
-                return
-            if int(length) > bulk.BODY_LIMIT:
-                self._send(413, b"the review is too large\n")
-                return
-            self._send(*self._answer(int(length)))
-            self.server.occupancy.hold(0)  # Not earlier: an answer may repeat its question, and never be read.
-
-        def _answer(self, length: int) -> tuple[int, bytes]:
-            """Bytes count as they come: to announce many takes nothing from anybody."""
-            self._intake.allow(length)
-            body = io.BytesIO()
-            while left := length - body.tell():
-                self.server.occupancy.hold(body.tell())
-                if not body.write(self.rfile.read(min(left, bulk.SMALL_BODY))):
-                    raise ConnectionAbortedError
-            with self.server.occupancy.answering():
-                return owner.answer(urlsplit(self.path).path, body.getvalue())
-
-        def _send(self, status: int, body: bytes) -> None:
-            if status in {411, 413}:
-                self.close_connection = True
-            self.send_response(status)
-            self.send_header("Content-Type", "application/json" if body.startswith(b"{") else "text/plain")
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
-
-    return Handler

@@ -4,9 +4,10 @@ import contextlib
 import ssl
 
 import pytest
+from aiohttp import web
 from installed.world import MANAGER_USER, OWN, ROOT
 from pages import commands
-from served import PATIENCE, asked, opened, running
+from served import PATIENCE, asked, opened, running, text_route
 
 from homelab_api.core import Secret
 from homelab_autoscaler.install.rights import PAGE_SERVICE
@@ -16,7 +17,6 @@ from homelab_autoscaler.page.listening import serve_page
 from homelab_autoscaler.page.streams import Streams, event
 from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
 from homelab_autoscaler.runtime.errors import ForbiddenError
-from homelab_autoscaler.runtime.http import exact_route, plain
 from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.ports import free_port
 
@@ -42,7 +42,7 @@ def test_the_api_server_says_who_may_read_and_is_asked_once_in_ten_seconds(insta
     clock, streams, requests = Stepped(), Streams(), []
     manager = Manager(ManagerOptions(config=load_config(installed.kubeconfig_of(MANAGER_USER)), clock=clock))
     manager.client.obey(lambda request: requests.append(request.kind.resource.kind))
-    routes = [exact_route("/live", lambda _: streams.open()), lambda _: plain(200, "seen")]
+    routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
     with pytest.raises(AddressRefusedError, match="config/components/page"):
         serve_page(manager, ":0", routes, OWN)
 

@@ -46,11 +46,9 @@ def test_a_mute_bmc_is_given_up(desk, tmp_path, monkeypatch, udp):
     assert desk.switch(IpmiBmc(tmp_path), Way.ON, port=udp) is Exit.CONNECTION, desk.said
 
 
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # of the library, about itself
 @pytest.mark.parametrize("login", ["secrets", "user"], ids=["v2c", "v3"])
 def test_a_mute_distribution_unit_is_given_up(desk, tmp_path, monkeypatch, udp, login):
     monkeypatch.setattr(snmp, "_WAIT", MOMENT)
-    monkeypatch.setattr("homelab_autoscaler.power.snmp_user._WAIT", MOMENT)
     unit = Pdu(tmp_path)
     assert desk.switch(unit, Way.ON, getattr(unit, login), port=udp) is Exit.CONNECTION, desk.said
 

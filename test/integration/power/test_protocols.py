@@ -16,9 +16,8 @@ from partners.talos import TalosMachine
 from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 
-from homelab_autoscaler.power.digest import digest_answer
 from homelab_autoscaler.power.driver import Exit, PowerError
-from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.drivers import driver_class, snmp
 from homelab_autoscaler.power.order import Way
 
 SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
@@ -186,15 +185,23 @@ def test_digest_login_without_qop_follows_rfc_2069(run):
         assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: 401")
     response = md5(f"{md5(f'user:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
     fields = f'username="user", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
-    assert server.logins == [None, f"Digest {fields}, algorithm=MD5"]
+    assert server.logins == [None, f"Digest {fields}"]
 
 
-@pytest.mark.parametrize(
-    ("challenge", "length", "accepted"),
-    [("Digest nonce=n", 2048, True), ("Digest nonce=n", 2049, False), ("Digest", 0, False), ("X nonce=n", 0, False)],
-)
-def test_digest_challenge_needs_a_nonce_and_at_most_2048_characters(challenge, length, accepted):
-    assert bool(digest_answer(challenge.ljust(length), "MD5", "GET", "/", ("user", "password"))) is accepted
+@pytest.mark.parametrize("challenge", ["Digest realm=r", "Digest nonce=n", "Digest realm=r, nonce=n, algorithm=X"])
+def test_unusable_digest_challenge_does_not_reveal_the_password(run, challenge):
+    with WebServer({"": (401, "", ("WWW-Authenticate", challenge))}) as server:
+        assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: ")
+    assert set(server.logins) == {None}
+
+
+def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
+    with WebServer({}) as proxy, WebServer(MOVED) as server:
+        monkeypatch.setenv("http_proxy", proxy.address)
+        monkeypatch.setenv("no_proxy", "")
+        monkeypatch.delenv("NO_PROXY", raising=False)
+        assert run("proxmox", {"address": server.address, **VM[1]}, "read") == ["off"]
+    assert proxy.logins == []
 
 
 @contextlib.contextmanager
@@ -273,7 +280,8 @@ def closed_port():
         yield bound.getsockname()[1]
 
 
-def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port):
+def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port, monkeypatch):
+    monkeypatch.setattr(snmp, "_WAIT", 0.05)
     where = f"127.0.0.1:{closed_port}"
     pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
     assert_result(run("snmp", pdu, "read"), f"ConnectError: nothing answers SNMP at {where} ")

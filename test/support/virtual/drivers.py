@@ -8,12 +8,13 @@ steps. Between two wishes the container can be killed, as between any two lines 
 from __future__ import annotations
 
 import asyncio
+import io
 import queue
 import threading
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+import requests
 from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
@@ -73,18 +74,20 @@ class _Time:
         return answer
 
 
-class _Pool:
-    """In place of urllib3's."""
+class _VirtualAdapter(requests.adapters.BaseAdapter):
+    """Sends requests to the simulated BMC instead of the network."""
 
     def __init__(self, time: _Time) -> None:
         self._time = time
 
-    def request(self, method: str, url: str, *, body: bytes | None, headers: Any, redirect: bool) -> Any:
-        del redirect
-        status, data = self._time.ask("request", (method, urlsplit(url).path, headers, body or b""))
-        return SimpleNamespace(status=status, data=data, headers={})
+    def send(self, request: Any, **_: Any) -> requests.Response:
+        sent = (request.method, urlsplit(request.url).path, dict(request.headers), request.body or b"")
+        response = requests.Response()
+        response.status_code, data = self._time.ask("request", sent)
+        response.raw = io.BytesIO(data)
+        return response
 
-    def clear(self) -> None:
+    def close(self) -> None:
         return None
 
 
@@ -92,7 +95,7 @@ class _Web(WebClient):
     def __init__(self, device: Any, tools: Tools, headers: Any) -> None:
         super().__init__(device, tools, headers)
         if isinstance(tools.clock, _Time):
-            self._pool = _Pool(tools.clock)  # type: ignore[assignment]
+            self._session.mount("http://", _VirtualAdapter(tools.clock))
 
 
 class _Tools(Tools):

@@ -23,7 +23,6 @@ from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 from homelab_autoscaler.lifecycle.probes import Probed
 from homelab_autoscaler.lifecycle.which_machine import recorded as recorded_identity
 from homelab_autoscaler.pod_policy import PodPolicy
-from homelab_autoscaler.power.digest import digest_answer
 from homelab_autoscaler.power.order import PowerOrder
 from homelab_autoscaler.provider.template import quantity
 from homelab_autoscaler.runtime import errors
@@ -154,7 +153,3 @@ def test_schedule_with_too_many_windows_is_one_fault():
 def test_api_error_that_repeats_a_denial_prefix_is_not_a_denial():
     message = "ValidatingAdmissionPolicy 'a' with binding '" * 20_000
     assert errors._kind_of(409, "Conflict", {}, message) is errors.ConflictError
-
-
-def test_oversized_digest_challenge_is_ignored():
-    assert digest_answer(f"Digest {'a' * SIZE}, nonce=1", "MD5", "GET", "/", ("user", "password")) is None

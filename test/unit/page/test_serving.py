@@ -1,21 +1,25 @@
 """The page's server on loopback, over real HTTP."""
 
+import asyncio
 import contextlib
 import gzip
 import socket
+from http.client import IncompleteRead
 
 import pytest
-from served import PATIENCE, asked, opened, running
+from aiohttp import web
+from served import PATIENCE, asked, opened, running, text_route
 
 from homelab_autoscaler.page.access import AddressRefusedError
-from homelab_autoscaler.page.early import early_response
 from homelab_autoscaler.page.listening import HEADERS, MAX_CONNECTIONS, PageServer
-from homelab_autoscaler.page.streams import QUEUE_EVENTS, RELOAD, Streams, event
-from homelab_autoscaler.runtime.http import Response, exact_route, plain, prefix_route
-from homelab_autoscaler.runtime.http.intake import LARGEST_HEAD
+from homelab_autoscaler.page.streams import QUEUE_EVENTS, RELOAD, EventQueue, Streams, event
 from homelab_autoscaler.runtime.testing import eventually
 
 BODY = b"machine " * 500
+
+
+async def broken(_):
+    raise ZeroDivisionError
 
 
 @pytest.fixture
@@ -23,11 +27,10 @@ def site():
     changes = []
     streams = Streams(lambda: changes.append(streams.listening))
     routes = [
-        exact_route("/", lambda _: Response(200, "text/html", BODY)),
-        exact_route("/live", lambda _: streams.open()),
-        exact_route("/broken", lambda _: 1 / 0),
-        exact_route("/half", lambda request: early_response(request, b"<body>", lambda: 1 / 0)),
-        prefix_route("/machines/", lambda _, rest: plain(200, rest)),
+        text_route("/", BODY.decode()),
+        text_route("/other", "other"),
+        web.get("/live", streams.serve),
+        web.get("/broken", broken),
     ]
     server = PageServer("localhost:0", routes)
     with running(server.run) as stop:
@@ -70,12 +73,8 @@ def test_no_more_is_sent_than_a_client_needs(site):
     assert gzip.decompress(packed.body) == asked(site.port, "/", {"Accept-Encoding": "gzip;q=0"}).body == BODY
     known = {"If-None-Match": packed.headers["ETag"]}
     assert asked(site.port, "/", known).status == 304
-    assert asked(site.port, "/machines/a%20b/c?d", known).body == b"a b/c\n"
-    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, raw.makefile("rb") as wire:
-        raw.sendall(b"HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\nHEAD /live HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        page, live, rest = wire.read().split(b"\r\n\r\n")
-    assert b"Content-Length: 4000" in page
-    assert (live[:12], rest, site.streams.listening) == (b"HTTP/1.1 200", b"", False)
+    assert asked(site.port, "/other", known).body == b"other"
+    assert asked(site.port, "/", method="HEAD").headers["Content-Length"] == "4000"
 
 
 def test_32_streams_hear_the_same_and_give_their_places_back_when_they_leave(site):
@@ -91,57 +90,45 @@ def test_32_streams_hear_the_same_and_give_their_places_back_when_they_leave(sit
 def test_a_stop_ends_streams(site):
     with opened(site.port, "/live") as reader:
         site.stop.set()
-        assert not reader.read().strip(b":\n")
+        with pytest.raises(IncompleteRead):
+            reader.read()
 
 
 @pytest.mark.parametrize(("count", "size"), [(QUEUE_EVENTS + 2, 1), (4, 600_000)])
 def test_a_reader_that_falls_behind_is_told_to_load_anew_and_holds_nobody_up(count, size):
-    streams = Streams()
-    slow, quick = streams.open().body, streams.open().body
-    for _ in range(count):
-        row = event("row", "x" * size)
-        streams.publish(row)
-        assert quick.take() is row
-    assert [slow.take(), slow.take()] == [RELOAD, None]
+    async def scenario():
+        slow, quick = EventQueue(), EventQueue()
+        for _ in range(count):
+            row = event("row", "x" * size)
+            slow.put(row)
+            quick.put(row)
+            assert await quick.get() is row
+        assert [await slow.get(), await slow.get()] == [RELOAD, None]
+
+    asyncio.run(scenario())
 
 
-def test_connections_are_capped(site, monkeypatch):
-    monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", PATIENCE)
+def test_connections_are_capped(site):
     with contextlib.ExitStack() as stack:
         address = ("127.0.0.1", site.port)
         first, *_ = [
-            stack.enter_context(socket.create_connection(address, PATIENCE / 2)) for _ in range(MAX_CONNECTIONS)
+            stack.enter_context(socket.create_connection(address, PATIENCE / 4)) for _ in range(MAX_CONNECTIONS)
         ]
         asked(site.port, "/")
         assert first.recv(1) == b""
 
 
-@pytest.mark.parametrize(
-    ("sent", "status"),
-    [
-        pytest.param(b"GET /".ljust(LARGEST_HEAD, b"x"), b"431", id="long path"),
-        pytest.param((b"GET / HTTP/1.1\r\n" + b"a: %b\r\n" % BODY * 9)[:LARGEST_HEAD], b"431", id="long headers"),
-        pytest.param(b"GET http://[ HTTP/1.1\r\n\r\n", b"400", id="no URL"),
-    ],
-)
-def test_what_is_no_fair_request_is_refused(site, sent, status):
+def test_malformed_request_is_rejected_without_logging_its_headers(site, caplog):
     with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, raw.makefile("rb") as wire:
-        raw.sendall(sent)
-        assert wire.read().split()[1] == status
+        raw.sendall(b"GET / HTTP/1.1\r\nAuthorization: Bearer s3cret\0\r\n\r\n")
+        assert wire.read().split()[1] == b"400"
+    assert "s3cret" not in caplog.text
 
 
-def test_each_request_of_a_connection_has_the_whole_allowance(site):
-    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, raw.makefile("rb") as wire:
-        raw.sendall(b"HEAD / HTTP/1.1\r\nHost: localhost\r\nCookie: %b\r\n\r\n" % BODY * 12)
-        raw.shutdown(socket.SHUT_WR)
-        assert wire.read().count(b"200 OK") == 12
-
-
-def test_who_sends_a_byte_now_and_then_loses_the_connection(site, monkeypatch):
-    monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", 0.5)
-    with socket.create_connection(("127.0.0.1", site.port), PATIENCE) as raw, pytest.raises(ConnectionError):
-        eventually(lambda: raw.sendall(b"x"), 30, what="the cut")
-
-
-def test_a_page_that_fails_after_its_opening_says_so(site):
-    assert b"could not be shown" in gzip.decompress(asked(site.port, "/half", {"Accept-Encoding": "gzip"}).body)
+def test_client_that_sends_headers_slowly_is_disconnected(monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.runtime.http.server.CLIENT_TIMEOUT", 0.2)
+    server = PageServer("127.0.0.1:0", [])
+    with running(server.run), socket.create_connection(("127.0.0.1", server.port), PATIENCE) as raw:
+        raw.sendall(b"GET /")
+        with pytest.raises(ConnectionError):
+            eventually(lambda: raw.sendall(b"x"), 10, what="the server closes the connection")

@@ -6,22 +6,20 @@ import select
 import socket
 import threading
 from http.client import HTTPConnection
-from types import SimpleNamespace
 
 import pytest
-from served import PATIENCE, running
+from prometheus_client import CollectorRegistry, Gauge
+from served import PATIENCE, asked, running
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import SystemClock
-from homelab_autoscaler.runtime.http import HttpServer, plain
-from homelab_autoscaler.runtime.http.intake import LARGEST_HEAD
-from homelab_autoscaler.runtime.http.lobby import ROOM, Lobby
-from homelab_autoscaler.runtime.http.occupancy import SHARED_BYTES
-from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS
+from homelab_autoscaler.runtime.health import HealthChecks
+from homelab_autoscaler.runtime.http.endpoints import monitoring_server
+from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEADERS
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
-from homelab_autoscaler.runtime.webhook.bulk import BODY_LIMIT, TOKEN_LIMIT
+from homelab_autoscaler.runtime.webhook.bulk import BODY_LIMIT, SMALL_BODY, TOKEN_LIMIT
 
 
 @pytest.fixture
@@ -63,64 +61,63 @@ def judged(server, **metadata):
 
 @pytest.mark.requirement("FIELD-13")
 def test_a_flood_of_connections_takes_its_own_places_and_not_that_of_a_probe(connect, monkeypatch):
-    monkeypatch.setattr("homelab_autoscaler.runtime.http.handler.RouteHandler.timeout", 10 * PATIENCE)
-    server = HttpServer("health", "127.0.0.1:0", [lambda _: plain(200, "ok")])
+    monkeypatch.setattr("homelab_autoscaler.runtime.http.server.CLIENT_TIMEOUT", 10 * PATIENCE)
+    server = monitoring_server("127.0.0.1:0", checks=HealthChecks())
     with running(server.run):
-        slow = connect(server, b"GET / HTTP/1.1\r\n", "127.0.0.1")
+        slow = connect(server, b"GET /healthz HTTP/1.0\r\n", "127.0.0.1")
         flood = [connect(server, b"GET /") for _ in range(MAX_CONNECTIONS + 40)]
         eventually(lambda: silent(flood) == MAX_CONNECTIONS - 1, PATIENCE)
         slow.sendall(b"\r\n")
         assert b"200 OK" in slow.recv(99)
-        assert b"200 OK" in connect(server, b"GET / HTTP/1.1\r\n\r\n").recv(99), "even from the flood's own address"
+        assert b"200 OK" in connect(server, b"GET /healthz HTTP/1.0\r\n\r\n").recv(99), (
+            "even from the flood's own address"
+        )
 
 
-def test_a_probe_does_not_queue_behind_a_flood(connect):
-    lobby, order = Lobby(), []
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        listener.setblocking(False)
-        for sent, source in [(b"GET /\r\n\r\n", "127.0.0.2"), *[(b"G", "127.0.0.2")] * ROOM, (b"P", "127.0.0.1")]:
-            connect(SimpleNamespace(port=listener.getsockname()[1]), sent, source)
-            eventually(lambda: silent([listener]) == 0, PATIENCE)
-            lobby.fill(listener)
-    while lobby:
-        with lobby.take()[0] as connection:
-            connection.settimeout(PATIENCE)
-            order.append(connection.recv(3))
-    assert len(order) == ROOM
-    assert set(order[:3]) == {b"GET", b"G", b"P"}
-
-
-def test_a_request_that_is_being_answered_outlasts_those_that_ask_nothing(connect):
-    asked, done = threading.Event(), threading.Event()
-
-    def slowly(_):
-        asked.set()
-        done.wait(PATIENCE)
-        return plain(200, "ok")
-
-    server = HttpServer("metrics", "127.0.0.1:0", [slowly], max_connections=2)
+def test_probe_does_not_wait_for_a_slow_scrape(connect):
+    started, finish, registry = threading.Event(), threading.Event(), CollectorRegistry()
+    Gauge("slow", "", registry=registry).set_function(lambda: started.set() or finish.wait(2 * PATIENCE))
+    server = monitoring_server("127.0.0.1:0", checks=HealthChecks(), registry=registry)
     with running(server.run):
-        scrape = connect(server, b"GET / HTTP/1.1\r\n\r\n")
-        assert asked.wait(PATIENCE)
-        first, _ = connect(server), connect(server)
-        assert first.recv(1) == b""
-        done.set()
-        assert b"200 OK" in scrape.recv(99)
+        scrapes = [connect(server, b"GET /metrics HTTP/1.0\r\n\r\n") for _ in range(3)]
+        assert started.wait(PATIENCE)
+        assert asked(server.port, "/healthz").status == 200
+        assert silent(scrapes) == 3
+        finish.set()
+        assert all(b"200 OK" in scrape.recv(99) for scrape in scrapes)
 
 
 @pytest.mark.requirement("FIELD-13")
-@pytest.mark.parametrize("start", [b"POST /", b"POST / HTTP/1.1\r\na: "])
-def test_admission_reads_no_endless_head(admission, connect, start):
-    assert b" 431 " in connect(admission, start.ljust(LARGEST_HEAD, b"x")).recv(99)
+@pytest.mark.parametrize(
+    "head",
+    [
+        pytest.param(b"POST /".ljust(9000, b"x"), id="long path"),
+        pytest.param(b"POST / HTTP/1.1\r\na: ".ljust(9000, b"x"), id="long header"),
+        pytest.param(b"POST / HTTP/1.1\r\n" + b"a: b\r\n" * (MAX_HEADERS + 2), id="many headers"),
+    ],
+)
+def test_oversized_request_head_is_rejected(admission, connect, head):
+    assert b" 400 " in connect(admission, head).recv(99)
+
+
+def upload(size):
+    return b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % size
 
 
 @pytest.mark.requirement("FIELD-13")
-def test_bodies_that_never_end_share_one_allowance_and_keep_no_review_out(admission, connect):
-    nearly = b"POST / HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % BODY_LIMIT + bytes(BODY_LIMIT - 1)
-    flood = [connect(admission, nearly) for _ in range(8)]
-    eventually(lambda: silent(flood) <= SHARED_BYTES // BODY_LIMIT, 20)
+def test_stalled_large_uploads_delay_only_other_large_reviews(admission, connect):
+    stalled = [connect(admission, upload(BODY_LIMIT) + bytes(BODY_LIMIT - 1)) for _ in range(2)]
+    waiting = connect(admission, upload(SMALL_BODY + 1) + bytes(SMALL_BODY + 1))
     assert judged(admission)["allowed"]
+    assert silent([waiting]) == 1
+    stalled[0].close()
+    assert b" 400 " in waiting.recv(99)
     assert judged(admission, annotations={"text": '{"a",[\\' * 300_000})["allowed"]
+
+
+def test_incomplete_body_times_out(admission, connect, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.runtime.webhook.server.CLIENT_TIMEOUT", 0.05)
+    assert b" 408 " in connect(admission, upload(10) + b"{").recv(99)
 
 
 @pytest.mark.requirement("FIELD-13")

@@ -10,7 +10,9 @@ import pytest
 
 from homelab_autoscaler.reclaim.agent.metrics import serve_metrics
 from homelab_autoscaler.runtime import StopSignal
-from homelab_autoscaler.runtime.http import HttpServer, Response, listen, shown
+from homelab_autoscaler.runtime.health import HealthChecks
+from homelab_autoscaler.runtime.http import listen, shown
+from homelab_autoscaler.runtime.http.endpoints import monitoring_server
 
 
 def loopbacks():
@@ -124,7 +126,7 @@ def test_nothing_is_left_open_by_a_port_that_is_refused():
 @pytest.mark.requirement("FIELD-7")
 @pytest.mark.parametrize("address", [":0", "[::]:0", "localhost:0"])
 def test_probes_and_metrics_answer_at_every_loopback_address(address):
-    server = HttpServer("probes", address, [lambda request: Response(200, "text/plain", request.path.encode())])
+    server = monitoring_server(address, checks=HealthChecks())
     stop = StopSignal()
     thread = threading.Thread(target=server.run, args=(stop,))
     thread.start()
@@ -137,7 +139,7 @@ def test_probes_and_metrics_answer_at_every_loopback_address(address):
     finally:
         stop.set()
         thread.join(10)
-    assert answers == dict.fromkeys(LOOPBACKS, b"/healthz")
+    assert answers == dict.fromkeys(LOOPBACKS, b"ok\n")
 
 
 @pytest.mark.requirement("FIELD-7")
