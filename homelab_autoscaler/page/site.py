@@ -51,7 +51,7 @@ class Site:
             web.get(f"{DASHBOARD}/static/{{name}}", _static_file),
             self._route(DASHBOARD, lambda views, _: views.live.page()),
             self._route(
-                f"{DASHBOARD}/machines/{{namespace}}/{{name}}",
+                f"{DASHBOARD}/machines/{{namespace}}/{{name:.+?}}",
                 lambda views, path: views.machines.page(path["namespace"], path["name"]),
             ),
             self._route("/api/v1/summary", lambda views, _: views.api.summary()),

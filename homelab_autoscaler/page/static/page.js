@@ -1,12 +1,10 @@
-// The page is complete without this. It adds the reader's own time, buttons that copy, and changes as they come.
+// Adds local times, copy buttons and live updates. The page also works without this script.
 
 const RETRY = 15_000;
 const main = document.querySelector("main");
 const badge = document.getElementById("live");
 
-// --- time ---
-
-// Instants are the API server's, and a display on a wall may have no idea of the time.
+// Timestamps come from the API server, and the browser's clock may be wrong.
 const ahead = Date.parse(document.documentElement.dataset.now) - Date.now();
 const clock = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
@@ -31,8 +29,6 @@ function localize(root) {
   }
 }
 
-// --- changes ---
-
 function parse(html) {
   const template = document.createElement("template");
   template.innerHTML = html;
@@ -40,7 +36,7 @@ function parse(html) {
   return template.content;
 }
 
-// Touches only what differs, so that focus, selection and a screen reader's place stay.
+// Updates only the nodes that differ, to keep the focus, the selection and a screen reader's position.
 function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return;
   if (!old.tagName || old.tagName !== fresh.tagName || old.id !== fresh.id) return old.replaceWith(fresh);
@@ -63,7 +59,7 @@ async function load() {
   if (focused) document.getElementById(focused)?.querySelector("a").focus({ preventScroll: true });
 }
 
-// `loaded`: the page was fetched after this change was heard, so it has it.
+// `loaded` means that the page was fetched after this change arrived, so it already includes the change.
 async function apply({ life, number, parts }, loaded) {
   const shown = main.dataset;
   if (loaded || (life === shown.life && number <= Number(shown.number))) return;
@@ -86,7 +82,7 @@ let turn = Promise.resolve();
 let failed = false;
 let again;
 
-// A change, or null for "there is no stream".
+// Takes a change, or null if there is no stream.
 function hear(change) {
   if (document.hidden) return;
   const before = loads;
@@ -104,10 +100,10 @@ function hear(change) {
   });
 }
 
-// --- one stream for all tabs: the visible one that holds the lock has it, and tells the others ---
+// All tabs share one stream. The visible tab that holds the lock opens it and forwards events to the others.
 
 const tabs = new BroadcastChannel("page");
-let latest; // Defined in the tab that has the stream.
+let latest; // Set only in the tab that owns the stream.
 let visit;
 
 tabs.onmessage = ({ data }) => {
@@ -130,7 +126,7 @@ function listen(signal, release) {
     timer = setTimeout(listen, after, signal, release);
   };
   stream.addEventListener("change", ({ data }) => tell(JSON.parse(data)));
-  stream.addEventListener("reload", () => reopen(0)); // The new stream's first event shows that something was missed.
+  stream.addEventListener("reload", () => reopen(0)); // The new stream's first event shows that changes were missed.
   stream.onerror = () => {
     reopen(latest ? 2000 : RETRY);
     tell(null);
@@ -151,7 +147,7 @@ function attend() {
   const hold = () => new Promise((release) => listen(signal, release));
   localize(document);
   tabs.postMessage("joined");
-  // Behind a proxy without TLS there are no locks. The request fails when the tab is hidden before its turn.
+  // Web Locks are unavailable behind a proxy without TLS. The request fails if the tab is hidden while it waits.
   if (navigator.locks) navigator.locks.request("stream", { signal }, hold).catch(() => {});
   else hold();
 }
