@@ -127,7 +127,7 @@ class WebClient:
         self,
         method: str,
         path: str,
-        body: object = None,
+        body: Any = None,
         form: Mapping[str, object] | None = None,
         *,
         command: bool = True,
@@ -153,7 +153,7 @@ class WebClient:
         answer = self._send(request, path, command=command)
         offers_digest = "digest" in answer.headers.get("WWW-Authenticate", "").lower()
         if answer.status_code == HTTPStatus.UNAUTHORIZED and self._login and not offers_digest:
-            request.headers.update(basic(*self._login))
+            request.headers = self._headers | basic(*self._login)
             answer = self._send(request, path, command=command)
         location = answer.headers.get("Location", "").removeprefix(self._address)
         if not command and answer.status_code in _MOVED and location.startswith("/"):
@@ -166,26 +166,24 @@ class WebClient:
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
-        try:
+        try:  # Errors from `requests` are not chained, because they contain the URL, which may contain a password.
             return self._session.send(request.prepare(), timeout=(_CONNECT, _READ))
         except KeyError as error:  # HTTPDigestAuth does not validate the challenge.
             raise CredentialsError(
                 f"{self._address} sent a Digest challenge without {error}: check the address and the device's firmware"
-            ) from error
+            ) from None
         except requests.exceptions.SSLError as error:
             raise CredentialsError(
                 f"the certificate of {self._address} is not the expected one ({self._short(_root_cause(error))}): "
                 "check caSecretName or certificateSha256"
-            ) from error
+            ) from None
         except (requests.RequestException, HTTPError) as error:
             cause = _root_cause(error)
             if not command or isinstance(cause, NewConnectionError | ConnectTimeoutError):
                 raise ConnectError(
                     f"{self._address} does not answer ({self._short(cause)}): check address and network"
-                ) from error
-            raise UnprovenError(
-                f"{self._address} took the command and did not answer ({self._short(cause)})"
-            ) from error
+                ) from None
+            raise UnprovenError(f"{self._address} took the command and did not answer ({self._short(cause)})") from None
 
     def _judged(self, answer: requests.Response, *, command: bool) -> Answer:
         text = answer.content.decode("utf-8", "replace")

@@ -10,7 +10,7 @@ from partners.ssh import SshMachine
 from partners.talos import TalosMachine
 
 from homelab_autoscaler.power.driver import Exit
-from homelab_autoscaler.power.drivers import DRIVERS, talos
+from homelab_autoscaler.power.drivers import DRIVERS, snmp, talos
 from homelab_autoscaler.power.order import Way
 
 INSTALLED = [IpmiBmc, MqttPlug, OpenSshMachine]
@@ -61,7 +61,8 @@ def test_wrong_credentials_are_told_apart_and_switch_nothing(desk, partner, way)
     assert partner.commands() == []
 
 
-def test_a_device_that_is_away_is_no_proof(desk, partner, way):
+def test_a_device_that_is_away_is_no_proof(desk, partner, way, monkeypatch):
+    monkeypatch.setattr(snmp, "_WAIT", 0.05)
     partner.leave()
     assert desk.switch(partner, way) is (Exit.NOBODY if partner.is_the_machine else Exit.CONNECTION), desk.said
 
