@@ -182,7 +182,7 @@ test-chart: real-server $(INSTALLED)-chart ## Test the Helm chart on the sandbox
 .PHONY: test-page
 test-page: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chromium; SCREENSHOTS=docs updates the screenshots)
 	@command -v chromium >/dev/null || $(call apt,chromium fonts-inter)
-	@$(BIN)/python -m pytest -m browser test/page
+	@$(BIN)/python -m pytest -m browser test/web
 
 .PHONY: test-monitoring
 test-monitoring: $(TEST_ENV) ## Test the metrics, dashboard and alerts (installs Prometheus)
@@ -243,8 +243,8 @@ test-kubernetes: chosen-server ## Run the control plane tests on a real API serv
 .PHONY: faults
 faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="--fault KILL_AFTER")
 	@export PYTHONPATH=test/support; failed=0; \
-	nice $(BIN)/python -m lab.campaign --virtual $(ARGS) || failed=1; \
-	nice $(BIN)/python -m lab.campaign $(ARGS) || failed=1; \
+	nice $(BIN)/python -m harness.faults.campaign --virtual $(ARGS) || failed=1; \
+	nice $(BIN)/python -m harness.faults.campaign $(ARGS) || failed=1; \
 	exit $$failed
 
 .PHONY: bench

@@ -1,11 +1,12 @@
-"""Writes the field tables of the embedded API server's built-in kinds.
+"""Generate the field tables of the built-in kinds for the sandbox API server.
 
     python hack/generate_builtin_types.py API APIMACHINERY APIEXTENSIONS
 
-The three are folders of the Go modules k8s.io/api, k8s.io/apimachinery and k8s.io/apiextensions-apiserver of one
-version: `go mod download` unpacks them. Only shapes are kept: field names, types, list and map merge rules, numbers in
-protobuf, and what Go's encoder does with a field that nobody set. The result is
-sandbox/kube_sandbox/apiserver/builtin/types.json; its size follows from KINDS.
+The arguments are the directories of the Go modules k8s.io/api, k8s.io/apimachinery and k8s.io/apiextensions-apiserver,
+all of the same version. `go mod download` unpacks them.
+
+The output, sandbox/kube_sandbox/apiserver/builtin/types.json, covers the kinds in KINDS. It records field names, types,
+merge rules for lists and maps, protobuf field numbers, and how Go encodes unset fields.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ KINDS = {
     "apiextensions.v1": "CustomResourceDefinition",
     "meta.v1": "DeleteOptions ObjectMeta",
 }
-# Types whose JSON form is not their structure.
+# Types with custom JSON encoding.
 SCALARS = {
     "meta.v1.Time": "time",
     "meta.v1.MicroTime": "microtime",
@@ -54,7 +55,7 @@ SCALARS = {
     "apiextensions.v1.JSONSchemaPropsOrArray": "schema-or-list",
     "apiextensions.v1.JSONSchemaPropsOrStringArray": "schema-or-names",
 }
-PLAIN = {
+PRIMITIVES = {
     "string": "string",
     "bool": "boolean",
     "int": "integer",
@@ -70,8 +71,8 @@ _TAG = re.compile(r'(\w+):"([^"]*)"')
 _MARKER = re.compile(r"^\s*// ?\+(\w+)=(\S+)")
 
 
-class Field(NamedTuple):
-    """One line of a struct: its type in Go's words, its tags and the markers above it."""
+class GoField(NamedTuple):
+    """A field of a Go struct: its Go type, its struct tags and the `// +marker` comments above it."""
 
     type: str
     tags: dict[str, str]
@@ -80,23 +81,23 @@ class Field(NamedTuple):
 
 @dataclass
 class GoType:
-    """A declared type: a struct with fields, or another name for `underlying`."""
+    """A Go type declaration: a struct with `fields`, or a type defined as `underlying`."""
 
     package: str
     underlying: str = ""
-    fields: list[Field] = field(default_factory=list)
+    fields: list[GoField] = field(default_factory=list)
     markers: dict[str, list[str]] = field(default_factory=dict)
 
 
 def package_key(path: str) -> str:
-    """`core.v1` for `k8s.io/api/core/v1`; the last part for packages whose types are all scalars here."""
+    """Return the short name of a Go package: `core.v1` for `k8s.io/api/core/v1`, the last element if unversioned."""
     parts = path.split("/")
     return ".".join(parts[-2:]) if re.fullmatch(r"v\d\w*", parts[-1]) else parts[-1]
 
 
 def read_package(folder: Path, package: str) -> dict[str, GoType]:
-    """All types that a package declares, by full name; types inside them are full names as well."""
-    found: dict[str, GoType] = {}
+    """Return the types that a package declares, by qualified name. Field types are qualified too."""
+    types: dict[str, GoType] = {}
     for source in sorted(folder.glob("types*.go")):
         text = source.read_text()
         aliases = {alias or path.split("/")[-1]: package_key(path) for alias, path in _ALIAS.findall(text)}
@@ -108,79 +109,79 @@ def read_package(folder: Path, package: str) -> dict[str, GoType]:
             elif declared := _TYPE.match(line):
                 current = GoType(package, markers=markers)
                 if declared[2] != "struct":
-                    current.underlying = _full(declared[2], package, aliases)
-                found[f"{package}.{declared[1]}"] = current
+                    current.underlying = _qualify(declared[2], package, aliases)
+                types[f"{package}.{declared[1]}"] = current
                 markers = {}
-            elif (line_of := _FIELD.match(line)) and current is not None:
+            elif (field_match := _FIELD.match(line)) and current is not None:
                 current.fields.append(
-                    Field(_full(line_of[2], package, aliases), dict(_TAG.findall(line_of[3])), markers)
+                    GoField(_qualify(field_match[2], package, aliases), dict(_TAG.findall(field_match[3])), markers)
                 )
                 markers = {}
             elif line.strip() and not line.lstrip().startswith("//"):
                 markers = {}
-    return found
+    return types
 
 
-def _full(name: str, package: str, aliases: dict[str, str]) -> str:
-    """A type with the full names of what is in it: `[]Container` is `[]core.v1.Container`."""
+def _qualify(name: str, package: str, aliases: dict[str, str]) -> str:
+    """Qualify the names in a type expression. For example, `[]Container` becomes `[]core.v1.Container`."""
 
-    def replaced(match: re.Match[str]) -> str:
-        alias, _, plain = match[0].rpartition(".")
+    def qualify_name(match: re.Match[str]) -> str:
+        alias, _, type_name = match[0].rpartition(".")
         if alias:
-            return f"{aliases[alias]}.{plain}"
-        return match[0] if match[0] in {*PLAIN, "map", "byte"} else f"{package}.{match[0]}"
+            return f"{aliases[alias]}.{type_name}"
+        return match[0] if match[0] in {*PRIMITIVES, "map", "byte"} else f"{package}.{match[0]}"
 
-    return re.sub(r"[A-Za-z][\w.]*", replaced, name)
+    return re.sub(r"[A-Za-z][\w.]*", qualify_name, name)
 
 
-class Table:
-    """The types reached so far."""
+class TypeTable:
+    """The output table, which collects all types that are reachable from the added kinds."""
 
     def __init__(self, declared: dict[str, GoType]) -> None:
         self._declared = declared
         self.types: dict[str, Any] = {}
 
     def add(self, name: str) -> None:
-        """Add a struct and everything that it reaches."""
+        """Add a struct and every type that it refers to."""
         if name not in self.types:
             self.types[name] = {}
             self.types[name] = dict(sorted(self._fields(name, ()).items()))
 
-    def _fields(self, name: str, inside: tuple[int, ...]) -> dict[str, Any]:
-        """The fields of a struct; `inside` are the numbers of the messages that Go's inlining hides."""
-        found: dict[str, Any] = {}
+    def _fields(self, name: str, parent_numbers: tuple[int, ...]) -> dict[str, Any]:
+        """Return a struct's fields. `parent_numbers` are the protobuf numbers of the enclosing inlined structs."""
+        fields: dict[str, Any] = {}
         for item in self._declared[name].fields:
             json_name, *options = item.tags.get("json", "").split(",")
             number = int(item.tags.get("protobuf", ",0").split(",")[1])
             if "inline" in options:
                 if item.type == "meta.v1.TypeMeta":
-                    found["apiVersion"] = found["kind"] = {"scalar": "string", "zero": "omit"}
+                    fields["apiVersion"] = fields["kind"] = {"scalar": "string", "zero": "omit"}
                 else:
-                    found.update(self._fields(item.type, (*inside, number)))
+                    fields.update(self._fields(item.type, (*parent_numbers, number)))
                 continue
             shape = self._shape(item.type.removeprefix("*"), item.markers)
-            shape["at"] = [*inside, number] if inside else number
+            shape["at"] = [*parent_numbers, number] if parent_numbers else number
             if "patchStrategy" in item.tags and "merge" in item.tags["patchStrategy"]:
                 shape["merge"] = item.tags.get("patchMergeKey", "")
             if not item.type.startswith("*"):
-                omitted = "omitzero" in options or ("omitempty" in options and not self._always_shown(shape))
+                omitted = "omitzero" in options or ("omitempty" in options and not self._ignores_omitempty(shape))
                 shape["zero"] = "omit" if omitted else "show"
-            found[json_name] = shape
-        return found
+            fields[json_name] = shape
+        return fields
 
     @staticmethod
-    def _always_shown(shape: dict[str, Any]) -> bool:
-        """Whether `omitempty` means nothing: Go has no empty structs."""
+    def _ignores_omitempty(shape: dict[str, Any]) -> bool:
+        """Return whether `omitempty` has no effect, which is the case for all Go structs."""
         return "ref" in shape or shape.get("scalar") in {"time", "microtime", "quantity", "int-or-string"}
 
     def _shape(self, name: str, markers: dict[str, list[str]]) -> dict[str, Any]:
-        """One type in the table's own words."""
+        """Convert a Go type to its representation in the table."""
         result: dict[str, Any]
         declared = self._declared.get(name)
         if name in SCALARS:
             result = {"scalar": SCALARS[name]}
-        elif name in PLAIN:
-            result = {"scalar": PLAIN[name]}
+        elif name in PRIMITIVES:
+            result = {"scalar": PRIMITIVES[name]}
         elif declared is not None and declared.underlying:
             result = self._shape(declared.underlying, declared.markers)
             if declared.markers.get("protobuf.nullable"):
@@ -208,7 +209,7 @@ class Table:
 
 
 def main() -> None:
-    """Read the sources named on the command line and write the table."""
+    """Read the Go sources given on the command line and write the table."""
     api, machinery, extensions = (Path(argument) for argument in sys.argv[1:4])
     folders = {name: api / name.replace(".", "/") for name in KINDS}
     folders["meta.v1"] = machinery / "pkg/apis/meta/v1"
@@ -216,7 +217,7 @@ def main() -> None:
     declared: dict[str, GoType] = {}
     for package, folder in folders.items():
         declared.update(read_package(folder, package))
-    table = Table(declared)
+    table = TypeTable(declared)
     for package, kinds in KINDS.items():
         for kind in kinds.split():
             table.add(f"{package}.{kind}")

@@ -1,8 +1,10 @@
-"""Write the Helm chart from config/: charts/homelab-autoscaler.
+"""Generate the Helm chart in charts/homelab-autoscaler from config/.
 
-Written by hand are the files that lie directly in templates/, and cluster-autoscaler-tags.yaml.
+The files directly in templates/ and cluster-autoscaler-tags.yaml are maintained manually.
 
-Usage: generate_chart.py [--check]    --check writes nothing and fails when a committed file differs from config/
+Usage: generate_chart.py [--check]
+
+With --check, write nothing and fail if a committed file is out of date.
 """
 
 from __future__ import annotations
@@ -13,38 +15,40 @@ import tomllib
 from pathlib import Path
 
 import yaml
-from chart.places import place_values
 from chart.sources import ROOT, read_config
-from chart.template import document
-from chart.value_files import values_page, values_schema, values_yaml
+from chart.substitutions import substitute_values
+from chart.template import render_document
+from chart.value_files import values_readme, values_schema, values_yaml
 from chart.values import VALUES
 
 from homelab_api import names
-from homelab_api.revision import SCHEMA
+from homelab_api.revision import SCHEMA_REVISION
 
 CHART = ROOT / "charts" / "homelab-autoscaler"
 GENERATED = CHART / "templates" / "generated"
-NOTICE = "Generated from config/ by hack/generate_chart.py. Do not edit."
+GENERATED_NOTE = "Generated from config/ by hack/generate_chart.py. Do not edit."
 
 
 def rendered() -> dict[Path, str]:
-    """File to text."""
+    """Return the content of each generated file, by path."""
     manifests = read_config()
-    defaults = place_values(manifests)
+    defaults = substitute_values(manifests)
     values = [value.with_default(defaults) for value in VALUES]
     files = {
-        CHART / "Chart.yaml": f"# {NOTICE}\n{_description()}",
-        CHART / "README.md": f"<!-- {NOTICE} -->\n{values_page(values)}",
-        CHART / "values.yaml": f"# {NOTICE}\n{values_yaml(values)}",
+        CHART / "Chart.yaml": f"# {GENERATED_NOTE}\n{_chart_yaml()}",
+        CHART / "README.md": f"<!-- {GENERATED_NOTE} -->\n{values_readme(values)}",
+        CHART / "values.yaml": f"# {GENERATED_NOTE}\n{values_yaml(values)}",
         CHART / "values.schema.json": json.dumps(values_schema(values), indent=2) + "\n",
     }
     for manifest in manifests:
         path = GENERATED / f"{manifest.part}.yaml"
-        files[path] = files.get(path, f"{{{{- /* {NOTICE} */}}}}\n") + document(manifest.body, manifest.within)
+        files[path] = files.get(path, f"{{{{- /* {GENERATED_NOTE} */}}}}\n") + render_document(
+            manifest.body, manifest.actions
+        )
     return files
 
 
-def _description() -> str:
+def _chart_yaml() -> str:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     chart = {
         "apiVersion": "v2",
@@ -52,28 +56,28 @@ def _description() -> str:
         **{key: project[key] for key in ("name", "description", "keywords", "version")},
         "appVersion": project["version"],
         "kubeVersion": ">=1.30.0-0",
-        "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA)},
+        "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA_REVISION)},
     }
     return yaml.safe_dump(chart, sort_keys=False, width=120)
 
 
 def main() -> int:
-    """Write, or check."""
-    wanted = rendered()
-    present = {path: path.read_text(encoding="utf-8") for path in (*wanted, *GENERATED.glob("*")) if path.is_file()}
-    stale = sorted(path for path in wanted | present if wanted.get(path) != present.get(path))
-    told = ", ".join(path.name for path in stale)
+    """Write the chart, or compare it with --check. Return the exit code."""
+    expected = rendered()
+    committed = {path: path.read_text(encoding="utf-8") for path in (*expected, *GENERATED.glob("*")) if path.is_file()}
+    stale = sorted(path for path in expected | committed if expected.get(path) != committed.get(path))
+    stale_names = ", ".join(path.name for path in stale)
     if "--check" in sys.argv[1:]:
         if stale:
-            print(f"not as config/ says: {told}. Run hack/{Path(__file__).name} and commit.", file=sys.stderr)
+            print(f"Out of date: {stale_names}. Run hack/{Path(__file__).name} and commit.", file=sys.stderr)
         return bool(stale)
     GENERATED.mkdir(exist_ok=True)
     for path in stale:
-        if path in wanted:
-            path.write_text(wanted[path], encoding="utf-8")
+        if path in expected:
+            path.write_text(expected[path], encoding="utf-8")
         else:
             path.unlink()
-    print(told or "nothing to do")
+    print(stale_names or "nothing to do")
     return 0
 
 

@@ -1,6 +1,8 @@
-"""Write the Grafana dashboard. Panels name metrics of the manager's registry, which gives them their descriptions.
+"""Generate the Grafana dashboard. Panel descriptions come from the help texts of the operator's metrics.
 
-Usage: generate_dashboard.py [--check]    --check writes nothing and fails when the committed file differs from the code
+Usage: generate_dashboard.py [--check]
+
+With --check, write nothing and fail if the committed file is out of date.
 """
 
 from __future__ import annotations
@@ -14,8 +16,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api.polarity import Polarity
 from homelab_api.v2alpha1 import SlotCondition, SlotPhase
-from homelab_autoscaler.monitoring.catalog import catalog
-from homelab_autoscaler.phase.stretch import JOULES_PER_KWH
+from homelab_autoscaler.monitoring.catalog import list_metrics
+from homelab_autoscaler.phase.energy import JOULES_PER_KWH
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,8 +25,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 FILE = Path(__file__).resolve().parent.parent / "config" / "components" / "grafana" / "homelab-autoscaler.json"
-METRICS = {name: metric for metric in catalog() for name in metric.series}
-SOURCE = {"type": "prometheus", "uid": "${datasource}"}
+METRICS = {name: metric for metric in list_metrics() for name in metric.series}
+DATASOURCE = {"type": "prometheus", "uid": "${datasource}"}
 COLUMNS = 24
 COLOURS = {
     SlotPhase.OFF: "#808080",
@@ -34,21 +36,22 @@ COLOURS = {
     SlotPhase.DRAINING: "orange",
     SlotPhase.RECLAIMED: "purple",
 }
-TROUBLE = (
+PROBLEM_CONDITIONS = (
     *(kind for kind in SlotCondition if kind.polarity is Polarity.PROBLEM_IF_TRUE),
-    SlotCondition.DRAIN_BLOCKED,  # A problem for most of its reasons. The metric has no reason label.
+    # Most of its reasons are problems, and the metric has no reason label to tell them apart.
+    SlotCondition.DRAIN_BLOCKED,
 )
 
 
 @dataclass(frozen=True, slots=True)
 class Panel:
-    """One picture.
+    """A dashboard panel.
 
     Attributes:
-        kind: Grafana's `stat` or `bargauge`, which show one instant, or `timeseries` or `state-timeline`.
-        queries: legend to expression.
-        unit: as Grafana names it.
-        width: of 24 columns.
+        kind: The Grafana panel type: `stat` or `bargauge` (instant queries), `timeseries` or `state-timeline`.
+        queries: The PromQL expression for each legend.
+        unit: The Grafana unit ID.
+        width: The width in grid columns, out of 24.
     """
 
     kind: str
@@ -59,138 +62,157 @@ class Panel:
     decimals: int | None = None
 
 
-def of_manager(name: str, *matchers: str) -> str:
-    """A selector, within the chosen installation."""
+def job_selector(name: str, *matchers: str) -> str:
+    """Return a selector for a metric, limited to the selected Prometheus job."""
     return name + "{" + ",".join(('job=~"$job"', *matchers)) + "}"
 
 
-def of_pools(name: str, *matchers: str) -> str:
-    """A selector of a metric of machines, within the chosen pools."""
-    return of_manager(f"homelab_autoscaler_{name}", 'group=~"$group"', *matchers)
+def pool_selector(name: str, *matchers: str) -> str:
+    """Return a selector for a machine metric, limited to the selected job and pools."""
+    return job_selector(f"homelab_autoscaler_{name}", 'group=~"$group"', *matchers)
 
 
-def now(name: str, by: str, *matchers: str) -> str:
-    """A gauge, once: when the lead changes hands, two replicas have told it until the next scrape."""
-    return f"max by (group, {by}) ({of_pools(name, *matchers)})"
+def gauge_query(name: str, by: str, *matchers: str) -> str:
+    """Return a deduplicated gauge. After a leader change, two replicas report it until the next scrape."""
+    return f"max by (group, {by}) ({pool_selector(name, *matchers)})"
 
 
-def grown(name: str, by: str = "", over: str = "$__range") -> str:
-    """What a counter grew by, under whichever leaders there were."""
-    return f"sum{f' by ({by}) ' if by else ''}(increase({of_pools(name)}[{over}]))"
+def increase_query(name: str, by: str = "", over: str = "$__range") -> str:
+    """Return the increase of a counter, summed over all replicas that were the leader."""
+    return f"sum{f' by ({by}) ' if by else ''}(increase({pool_selector(name)}[{over}]))"
 
 
-def counted(title: str, name: str, *by: str) -> Panel:
-    """Bars of what happened in the time shown."""
+def count_panel(title: str, name: str, *by: str) -> Panel:
+    """Return a bar gauge of a counter's increase over the dashboard's time range."""
     legend = " ".join("{{" + label + "}}" for label in by)
-    return Panel("bargauge", title, {legend: f"{grown(name, ', '.join(by))} > 0"}, width=6, decimals=0)
+    return Panel("bargauge", title, {legend: f"{increase_query(name, ', '.join(by))} > 0"}, width=6, decimals=0)
 
 
-def durations(title: str, name: str) -> Panel:
-    """Quantiles over an hour: machines boot too rarely for Grafana's own interval."""
-    buckets = grown(f"{name}_bucket", "group, le", "1h")
-    shares = {"{{group}} median": 0.5, "{{group}} 95 %": 0.95}
-    return Panel("timeseries", title, {k: f"histogram_quantile({q}, {buckets})" for k, q in shares.items()}, "s")
+def duration_panel(title: str, name: str) -> Panel:
+    """Return a panel of hourly quantiles. Machines boot too rarely for Grafana's default rate interval."""
+    buckets = increase_query(f"{name}_bucket", "group, le", "1h")
+    quantiles = {"{{group}} median": 0.5, "{{group}} 95 %": 0.95}
+    return Panel("timeseries", title, {k: f"histogram_quantile({q}, {buckets})" for k, q in quantiles.items()}, "s")
 
 
-def rate(title: str, name: str, by: str) -> Panel:
-    """How often the managers do something."""
-    expression = f"sum by ({by}) (rate({of_manager(name)}[$__rate_interval]))"
+def rate_panel(title: str, name: str, by: str) -> Panel:
+    """Return a panel of the per-second rate of an operator counter."""
+    expression = f"sum by ({by}) (rate({job_selector(name)}[$__rate_interval]))"
     return Panel("timeseries", title, {"{{" + by + "}}": expression}, "ops")
 
 
-def figure(title: str, expression: str, unit: str = "none", legend: str = "", width: int = 4) -> Panel:
-    """One number."""
+def stat_panel(title: str, expression: str, unit: str = "none", legend: str = "", width: int = 4) -> Panel:
+    """Return a panel that shows a single number."""
     return Panel("stat", title, {legend or title: expression}, unit, width)
 
 
-def in_phase(*phases: SlotPhase) -> str:
-    """How many machines are in one of these phases."""
-    return "sum(" + now("group_slots", "phase", f'phase=~"{"|".join(phases)}"') + ")"
+def phase_count_query(*phases: SlotPhase) -> str:
+    """Return an expression for the number of machines in any of these phases."""
+    return "sum(" + gauge_query("group_slots", "phase", f'phase=~"{"|".join(phases)}"') + ")"
 
 
-def rows() -> dict[str, list[Panel]]:
-    """The panels under their headings."""
+def panel_rows() -> dict[str, list[Panel]]:
+    """Return the panels, grouped by row title."""
     machine = "{{group}}/{{slot}}"
-    trouble = f'condition=~"{"|".join(TROUBLE)}"'
-    # 0 only while somebody tells of the pools: silence is no good news.
-    troubled = f"count({now('slot_condition', 'slot', trouble)}) or 0 * {in_phase(SlotPhase.OFF)}"
-    band = " or ".join(f"{n} * " + now("slot_phase", "slot", f'phase="{phase}"') for n, phase in enumerate(SlotPhase))
-    conditions = {machine + " {{condition}}": now("slot_condition", "slot, condition", trouble)}
+    problem_matcher = f'condition=~"{"|".join(PROBLEM_CONDITIONS)}"'
+    # Fall back to 0 only while pool metrics exist. Missing data must not look healthy.
+    problem_count = (
+        f"count({gauge_query('slot_condition', 'slot', problem_matcher)}) or 0 * {phase_count_query(SlotPhase.OFF)}"
+    )
+    timeline = " or ".join(
+        f"{n} * " + gauge_query("slot_phase", "slot", f'phase="{phase}"') for n, phase in enumerate(SlotPhase)
+    )
+    conditions = {machine + " {{condition}}": gauge_query("slot_condition", "slot, condition", problem_matcher)}
     attempts = {
-        "{{group}} failed boots": f"max by (group) ({of_pools('slot_failed_boot_attempts')})",
-        "{{group}} shutdowns": f"max by (group) ({of_pools('slot_shutdown_attempts')})",
+        "{{group}} failed boots": f"max by (group) ({pool_selector('slot_failed_boot_attempts')})",
+        "{{group}} shutdowns": f"max by (group) ({pool_selector('slot_shutdown_attempts')})",
     }
-    leads = {"{{instance}}": f"max by (instance) ({of_manager('leader_election_master_status')})"}
-    queues = {"{{controller}}": f"sum by (controller) ({of_manager('workqueue_depth')})"}
-    silence = {"{{instance}}": f"max by (instance) ({of_manager('informer_silence_seconds')})"}
+    leader = {"{{instance}}": f"max by (instance) ({job_selector('leader_election_master_status')})"}
+    queues = {"{{controller}}": f"sum by (controller) ({job_selector('workqueue_depth')})"}
+    silence = {"{{instance}}": f"max by (instance) ({job_selector('informer_silence_seconds')})"}
     return {
         "Machines": [
-            figure("Wanted", f"sum({now('group_claims', 'call')})"),
-            figure("Ready", in_phase(SlotPhase.READY)),
-            figure("On their way", in_phase(SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)),
-            figure("Off", in_phase(SlotPhase.OFF)),
-            figure("With their owners", in_phase(SlotPhase.RECLAIMED)),
-            figure("In trouble", troubled),
-            Panel("state-timeline", "Phases", {machine: band}, width=COLUMNS),
-            Panel("timeseries", "Power", {"{{state}}": f"sum by (state) ({now('slot_power_state', 'slot, state')})"}),
-            Panel("timeseries", "Who wants machines", {"{{call}}": f"sum by (call) ({now('group_claims', 'call')})"}),
+            stat_panel("Wanted", f"sum({gauge_query('group_claims', 'call')})"),
+            stat_panel("Ready", phase_count_query(SlotPhase.READY)),
+            stat_panel("On their way", phase_count_query(SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)),
+            stat_panel("Off", phase_count_query(SlotPhase.OFF)),
+            stat_panel("With their owners", phase_count_query(SlotPhase.RECLAIMED)),
+            stat_panel("In trouble", problem_count),
+            Panel("state-timeline", "Phases", {machine: timeline}, width=COLUMNS),
+            Panel(
+                "timeseries",
+                "Power",
+                {"{{state}}": f"sum by (state) ({gauge_query('slot_power_state', 'slot, state')})"},
+            ),
+            Panel(
+                "timeseries",
+                "Who wants machines",
+                {"{{call}}": f"sum by (call) ({gauge_query('group_claims', 'call')})"},
+            ),
             Panel("timeseries", "Trouble", conditions),
         ],
-        "Energy and cost": _energy(),
+        "Energy and cost": _energy_panels(),
         "Boots and shutdowns": [
-            counted("Boots", "boot_attempts_total", "result"),
-            counted("Drains", "drains_total", "result"),
-            counted("Jobs", "jobs_ended_total", "operation", "result"),
-            counted("Ends of claims", "claims_ended_total", "reason"),
-            durations("Time to boot", "boot_duration_seconds"),
-            durations("Time to drain", "drain_duration_seconds"),
+            count_panel("Boots", "boot_attempts_total", "result"),
+            count_panel("Drains", "drains_total", "result"),
+            count_panel("Jobs", "jobs_ended_total", "operation", "result"),
+            count_panel("Ends of claims", "claims_ended_total", "reason"),
+            duration_panel("Time to boot", "boot_duration_seconds"),
+            duration_panel("Time to drain", "drain_duration_seconds"),
             Panel("timeseries", "Attempts of the worst machine", attempts),
         ],
         "Manager": [
-            Panel("timeseries", "Who leads", leads),
-            rate("Passes", "controller_runtime_reconcile_total", "result"),
+            Panel("timeseries", "Who leads", leader),
+            rate_panel("Passes", "controller_runtime_reconcile_total", "result"),
             Panel("timeseries", "Work that waits", queues),
-            rate("Calls of Cluster Autoscaler", "homelab_autoscaler_provider_calls_total", "code"),
-            rate("Requests to the API server", "rest_client_requests_total", "code"),
+            rate_panel("Calls of Cluster Autoscaler", "homelab_autoscaler_provider_calls_total", "code"),
+            rate_panel("Requests to the API server", "rest_client_requests_total", "code"),
             Panel("timeseries", "Silence of the API server", silence, "s"),
         ],
     }
 
 
-def _energy() -> list[Panel]:
+def _energy_panels() -> list[Panel]:
     def kwh(name: str, by: str = "") -> str:
-        return f"{grown(name, by)} / {JOULES_PER_KWH}"
+        return f"{increase_query(name, by)} / {JOULES_PER_KWH}"
 
-    watts = now("slot_power_watts", "slot, source")
-    used = f"topk(10, {kwh('slot_energy_joules_total', 'group, slot, source')} > 0)"
-    on = f"topk(10, {grown('slot_on_seconds_total', 'group, slot')})"
+    watts = gauge_query("slot_power_watts", "slot, source")
+    top_energy = f"topk(10, {kwh('slot_energy_joules_total', 'group, slot, source')} > 0)"
+    top_uptime = f"topk(10, {increase_query('slot_on_seconds_total', 'group, slot')})"
     return [
-        figure("Watts now", f"sum by (source) ({watts})", "watt", "{{source}}", 6),
-        figure("Energy", kwh("slot_energy_joules_total", "source"), "kwatth", "{{source}}", 6),
-        figure("Saved against always on, as declared", kwh("slot_energy_saved_joules_total"), "kwatth", width=6),
-        Panel("stat", "Cost", {"{{currency}}": grown("slot_cost_total", "currency")}, width=6, decimals=2),
+        stat_panel("Watts now", f"sum by (source) ({watts})", "watt", "{{source}}", 6),
+        stat_panel("Energy", kwh("slot_energy_joules_total", "source"), "kwatth", "{{source}}", 6),
+        stat_panel("Saved against always on, as declared", kwh("slot_energy_saved_joules_total"), "kwatth", width=6),
+        Panel("stat", "Cost", {"{{currency}}": increase_query("slot_cost_total", "currency")}, width=6, decimals=2),
         Panel("timeseries", "Watts", {"{{group}} {{source}}": f"sum by (group, source) ({watts})"}, "watt"),
-        Panel("bargauge", "Most energy", {"{{group}}/{{slot}} {{source}}": used}, "kwatth"),
-        Panel("bargauge", "Longest on", {"{{group}}/{{slot}}": on}, "s"),
+        Panel("bargauge", "Most energy", {"{{group}}/{{slot}} {{source}}": top_energy}, "kwatth"),
+        Panel("bargauge", "Longest on", {"{{group}}/{{slot}}": top_uptime}, "s"),
     ]
 
 
-def _looks(panel: Panel) -> JsonObject:
+def _display_options(panel: Panel) -> JsonObject:
     defaults: JsonObject = {"unit": panel.unit, "min": 0, "color": {"mode": "palette-classic"}}
     if panel.decimals is not None:
         defaults["decimals"] = panel.decimals
     options: JsonObject = {"reduceOptions": {"calcs": ["lastNotNull"], "values": False}}
     match panel.kind:
         case "stat":
-            named = any("{{" in legend for legend in panel.queries)
-            options |= {"colorMode": "none", "graphMode": "none", "textMode": "value_and_name" if named else "value"}
+            has_label_legend = any("{{" in legend for legend in panel.queries)
+            options |= {
+                "colorMode": "none",
+                "graphMode": "none",
+                "textMode": "value_and_name" if has_label_legend else "value",
+            }
         case "bargauge":
-            (legend,) = panel.queries  # said here as well, or a single bar goes without its name
+            # Also set the display name. Otherwise Grafana omits the label when there is only one bar.
+            (legend,) = panel.queries
             defaults["displayName"] = re.sub(r"\{\{(\w+)\}\}", r"${__field.labels.\1}", legend)
             options |= {"orientation": "horizontal", "displayMode": "basic"}
         case "state-timeline":
-            words = {str(n): {"text": phase, "color": COLOURS[phase], "index": n} for n, phase in enumerate(SlotPhase)}
-            defaults["mappings"] = [{"type": "value", "options": words}]
+            phase_mappings = {
+                str(n): {"text": phase, "color": COLOURS[phase], "index": n} for n, phase in enumerate(SlotPhase)
+            }
+            defaults["mappings"] = [{"type": "value", "options": phase_mappings}]
             options = {"mergeValues": True, "showValue": "auto", "perPage": 20}
         case _:
             defaults["custom"] = {"lineInterpolation": "stepAfter", "fillOpacity": 10}
@@ -198,49 +220,56 @@ def _looks(panel: Panel) -> JsonObject:
     return {"fieldConfig": {"defaults": defaults, "overrides": []}, "options": options}
 
 
-def _panel(panel: Panel) -> JsonObject:
-    """Raises KeyError for a metric that the manager does not have."""
-    named = re.findall(r"(\w+)\{", " ".join(panel.queries.values()))
+def _panel_json(panel: Panel) -> JsonObject:
+    """Return a panel's JSON. Raises KeyError if a query uses a metric that the operator does not export."""
+    metric_names = re.findall(r"(\w+)\{", " ".join(panel.queries.values()))
     instant = panel.kind in {"stat", "bargauge"}
     return {
         "type": panel.kind,
         "title": panel.title,
         "description": "\n\n".join(
-            dict.fromkeys(f"`{METRICS[name].name}`: {METRICS[name].meaning}." for name in named)
+            dict.fromkeys(f"`{METRICS[name].name}`: {METRICS[name].help_text}." for name in metric_names)
         ),
-        "datasource": SOURCE,
+        "datasource": DATASOURCE,
         "targets": [
             {"refId": chr(ord("A") + n), "expr": expr, "legendFormat": legend, "instant": instant, "range": not instant}
             for n, (legend, expr) in enumerate(panel.queries.items())
         ],
-        **_looks(panel),
+        **_display_options(panel),
     }
 
 
-def _placed() -> Iterator[JsonObject]:
+def _lay_out_panels() -> Iterator[JsonObject]:
     bottom = 0
-    for title, panels in rows().items():
-        place = {"x": 0, "y": bottom, "w": COLUMNS, "h": 1}
-        yield {"type": "row", "title": title, "collapsed": False, "panels": [], "gridPos": place}
+    for title, panels in panel_rows().items():
+        position = {"x": 0, "y": bottom, "w": COLUMNS, "h": 1}
+        yield {"type": "row", "title": title, "collapsed": False, "panels": [], "gridPos": position}
         x, y = 0, bottom + 1
         for panel in panels:
             if x + panel.width > COLUMNS:
                 x, y = 0, bottom
             height = 4 if panel.kind == "stat" else 8
-            yield {**_panel(panel), "gridPos": {"x": x, "y": y, "w": panel.width, "h": height}}
+            yield {**_panel_json(panel), "gridPos": {"x": x, "y": y, "w": panel.width, "h": height}}
             x, bottom = x + panel.width, max(bottom, y + height)
 
 
 def dashboard() -> JsonObject:
-    """As Grafana imports it."""
+    """Return the dashboard's JSON model."""
     pools = "homelab_autoscaler_group_slots"
-    asked = {"type": "query", "datasource": SOURCE, "refresh": 2, "sort": 1, "multi": True, "includeAll": True}
-    groups = f"label_values({of_manager(pools)}, group)"
+    query_variable = {
+        "type": "query",
+        "datasource": DATASOURCE,
+        "refresh": 2,
+        "sort": 1,
+        "multi": True,
+        "includeAll": True,
+    }
+    groups = f"label_values({job_selector(pools)}, group)"
     variables = [
         {"name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus"},
-        # "All" must not match everything here: other operators tell of their passes under the same names.
-        {"name": "job", "label": "Job", "query": f"label_values({pools}, job)", **asked},
-        {"name": "group", "label": "Pool", "query": groups, "allValue": ".*", **asked},
+        # No wildcard for "All" here, because other operators export reconcile metrics with the same names.
+        {"name": "job", "label": "Job", "query": f"label_values({pools}, job)", **query_variable},
+        {"name": "group", "label": "Pool", "query": groups, "allValue": ".*", **query_variable},
     ]
     return {
         "uid": "homelab-autoscaler",
@@ -252,17 +281,17 @@ def dashboard() -> JsonObject:
         "time": {"from": "now-24h", "to": "now"},
         "refresh": "1m",
         "templating": {"list": variables},
-        "panels": [{"id": number, **panel} for number, panel in enumerate(_placed(), 1)],
+        "panels": [{"id": number, **panel} for number, panel in enumerate(_lay_out_panels(), 1)],
     }
 
 
 def main() -> int:
-    """Write, or check."""
+    """Write the dashboard, or compare it with --check. Return the exit code."""
     text = json.dumps(dashboard(), indent=2) + "\n"
     if "--check" not in sys.argv[1:]:
         FILE.write_text(text, encoding="utf-8")
     elif FILE.read_text(encoding="utf-8") != text:
-        print(f"not as the code says: {FILE.name}. Run {Path(__file__).name} and commit.", file=sys.stderr)
+        print(f"Out of date: {FILE.name}. Run {Path(__file__).name} and commit.", file=sys.stderr)
         return 1
     return 0
 

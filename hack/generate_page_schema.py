@@ -1,4 +1,4 @@
-"""Write the schema of the page's JSON, unless that would take something away from those who read it."""
+"""Generate the JSON Schema of the web UI's API. Fail instead if the change would break existing clients."""
 
 from __future__ import annotations
 
@@ -7,32 +7,32 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from homelab_autoscaler.page.documents import schema
+from homelab_autoscaler.web.responses import schema
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "api-v1.schema.json"
 
 
-def broken(promised: dict[str, Any], made: dict[str, Any]) -> list[str]:
-    """Fields that are gone or have another type, as `Shape.field`."""
-    now = _types(made)
-    return [name for name, type_ in _types(promised).items() if now.get(name) != type_]
+def breaking_changes(committed: dict[str, Any], generated: dict[str, Any]) -> list[str]:
+    """Return the fields that were removed or changed their type, as `Definition.field`."""
+    current_types = _field_types(generated)
+    return [name for name, type_ in _field_types(committed).items() if current_types.get(name) != type_]
 
 
-def _types(of: dict[str, Any]) -> dict[str, object]:
+def _field_types(json_schema: dict[str, Any]) -> dict[str, object]:
     return {
-        f"{shape}.{name}": field | {"description": "", "default": None}
-        for shape, definition in of["$defs"].items()
+        f"{definition_name}.{name}": field | {"description": "", "default": None}
+        for definition_name, definition in json_schema["$defs"].items()
         for name, field in definition["properties"].items()
     }
 
 
 def main() -> int:
-    """Write, or say why not."""
-    made = schema()
-    if lost := broken(json.loads(FILE.read_text(encoding="utf-8")), made):
-        print(f"in v1 fields are only added: put back {', '.join(lost)}", file=sys.stderr)
+    """Write the schema, or print the breaking changes. Return the exit code."""
+    generated = schema()
+    if breaking := breaking_changes(json.loads(FILE.read_text(encoding="utf-8")), generated):
+        print(f"API v1 allows only new fields. Restore {', '.join(breaking)}", file=sys.stderr)
         return 1
-    FILE.write_text(json.dumps(made, indent=2) + "\n", encoding="utf-8")
+    FILE.write_text(json.dumps(generated, indent=2) + "\n", encoding="utf-8")
     return 0
 
 

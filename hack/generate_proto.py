@@ -1,4 +1,4 @@
-"""Generate api/homelab_api/externalgrpc/ from proto/. With --check: exit 1 if the committed files differ.
+"""Generate api/homelab_api/externalgrpc/ from proto/. With --check, exit with 1 if it is out of date.
 
 The output depends on the version of grpcio-tools, which the lock file pins.
 """
@@ -21,12 +21,12 @@ PACKAGE_DOC = '"""Generated from proto/ by hack/generate_proto.py; never edited 
 
 
 def generate(target: Path) -> dict[str, str]:
-    """Run protoc into `target` and return file name to text of everything that belongs into the package.
+    """Run protoc in `target`, and return the content of each file of the package, by file name.
 
-    The sources are presented to protoc under the package's own path, so that the generated imports are absolute.
+    The sources are staged under the package's own path, so that the generated imports are absolute.
 
     Raises:
-        SystemExit: protoc's exit code, after it printed its message.
+        SystemExit: protoc failed. It has already printed its error.
     """
     staged = target / "sources" / PACKAGE
     staged.mkdir(parents=True)
@@ -47,20 +47,20 @@ def generate(target: Path) -> dict[str, str]:
     return {"__init__.py": PACKAGE_DOC, **files}
 
 
-def stale(files: dict[str, str]) -> list[str]:
-    """Names that are missing, different or left over in the committed package."""
-    present = {path.name: path.read_text() for path in OUTPUT.iterdir() if path.is_file()} if OUTPUT.is_dir() else {}
-    return sorted(name for name in {*files, *present} if files.get(name) != present.get(name))
+def stale_files(files: dict[str, str]) -> list[str]:
+    """Return the names of committed files that are missing, out of date or no longer generated."""
+    committed = {path.name: path.read_text() for path in OUTPUT.iterdir() if path.is_file()} if OUTPUT.is_dir() else {}
+    return sorted(name for name in {*files, *committed} if files.get(name) != committed.get(name))
 
 
 def main() -> int:
-    """Write the package, or with --check only compare."""
+    """Write the package, or compare it with --check. Return the exit code."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--check", action="store_true", help="write nothing; fail if the committed files are stale")
     check = parser.parse_args().check
     with tempfile.TemporaryDirectory() as scratch:
         files = generate(Path(scratch))
-    differing = stale(files)
+    differing = stale_files(files)
     if check:
         for name in differing:
             print(f"{OUTPUT.relative_to(ROOT) / name} does not match proto/: run python hack/generate_proto.py")

@@ -1,8 +1,10 @@
-"""Write the manager's roles, the agent's whole install and the policies for wake packets to config/.
+"""Generate the RBAC roles, the agent's manifests and the Wake-on-LAN policies in config/.
 
-The roles come from the inventory of the manager's calls; they go to config/rbac, config/pool and the components.
+The roles come from homelab_autoscaler/install/permissions.py.
 
-Usage: generate_rbac.py [--check]    --check writes nothing and fails when a committed file differs from the inventory
+Usage: generate_rbac.py [--check]
+
+With --check, write nothing and fail if a committed file is out of date.
 """
 
 from __future__ import annotations
@@ -15,74 +17,74 @@ import yaml
 
 from homelab_autoscaler.install.agent import agent_account, agent_daemon_set, agent_policy
 from homelab_autoscaler.install.roles import (
-    Place,
+    InstallNamespaces,
     agent_roles,
     autoscaler_roles,
     cluster_api_roles,
     manager_roles,
-    page_roles,
     pool_roles,
+    web_ui_roles,
 )
-from homelab_autoscaler.install.wake import wake_policies
+from homelab_autoscaler.install.wake_on_lan import wake_on_lan_policies
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 CONFIG = Path(__file__).resolve().parent.parent / "config"
 HEADER = (
-    "# Generated from the inventory in homelab_autoscaler/install/rights.py by hack/generate_rbac.py. Do not edit.\n"
-    "# What each right is for stands there.\n"
+    "# Generated from homelab_autoscaler/install/permissions.py by hack/generate_rbac.py. Do not edit.\n"
+    "# That file gives the reason for each permission.\n"
 )
 AGENT_HEADER = (
     "# Generated from homelab_autoscaler/install/agent.py by hack/generate_rbac.py. Do not edit.\n"
-    "# Why it is as it is stands there.\n"
+    "# That file explains the design.\n"
 )
 AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "autoscaler.py")
-WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake.py")
+WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake_on_lan.py")
 
 
-class _Dumper(yaml.SafeDumper):
-    """Plain YAML without anchors: what is shared is written out where it stands."""
+class _NoAliasDumper(yaml.SafeDumper):
+    """A YAML dumper that repeats shared values instead of using anchors."""
 
     def ignore_aliases(self, data: object) -> bool:  # noqa: ARG002 - signature of the base class
         return True
 
 
 def rendered() -> dict[Path, str]:
-    """File to text."""
-    everywhere = Place(pools=None)
+    """Return the content of each generated file, by path."""
+    all_namespaces = InstallNamespaces(pools=None)
     files = {
-        CONFIG / "rbac" / "role.yaml": manager_roles(Place()),
-        CONFIG / "pool" / "role.yaml": pool_roles(Place()),
-        CONFIG / "components" / "all-namespaces" / "role.yaml": pool_roles(everywhere),
-        CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(Place()),
-        CONFIG / "components" / "page" / "role.yaml": page_roles(Place()),
-        CONFIG / "agent" / "role.yaml": agent_roles(Place()),
+        CONFIG / "rbac" / "role.yaml": manager_roles(InstallNamespaces()),
+        CONFIG / "pool" / "role.yaml": pool_roles(InstallNamespaces()),
+        CONFIG / "components" / "all-namespaces" / "role.yaml": pool_roles(all_namespaces),
+        CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
+        CONFIG / "components" / "page" / "role.yaml": web_ui_roles(InstallNamespaces()),
+        CONFIG / "agent" / "role.yaml": agent_roles(InstallNamespaces()),
     }
     agent = {
         CONFIG / "agent" / "account.yaml": agent_account(),
         CONFIG / "agent" / "policy.yaml": agent_policy(),
         CONFIG / "agent" / "daemon_set.yaml": [agent_daemon_set()],
     }
-    wake = {CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_policies(Place())}
-    autoscaler = {CONFIG / "components" / "cluster-autoscaler" / "role.yaml": autoscaler_roles(Place())}
+    wake = {CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces())}
+    autoscaler = {CONFIG / "components" / "cluster-autoscaler" / "role.yaml": autoscaler_roles(InstallNamespaces())}
     return (
-        _texts(HEADER, files)
-        | _texts(AUTOSCALER_HEADER, autoscaler)
-        | _texts(AGENT_HEADER, agent)
-        | _texts(WAKE_HEADER, wake)
+        _dump_files(HEADER, files)
+        | _dump_files(AUTOSCALER_HEADER, autoscaler)
+        | _dump_files(AGENT_HEADER, agent)
+        | _dump_files(WAKE_HEADER, wake)
     )
 
 
-def _texts(header: str, files: dict[Path, list[JsonObject]]) -> dict[Path, str]:
+def _dump_files(header: str, files: dict[Path, list[JsonObject]]) -> dict[Path, str]:
     return {
-        path: header + yaml.dump_all(objects, Dumper=_Dumper, sort_keys=False, width=110, explicit_start=True)
+        path: header + yaml.dump_all(objects, Dumper=_NoAliasDumper, sort_keys=False, width=110, explicit_start=True)
         for path, objects in files.items()
     }
 
 
 def differing() -> list[str]:
-    """Committed files that are missing or stale, from the top of the repository."""
+    """Return the files that are missing or out of date, relative to the repository root."""
     return sorted(
         str(path.relative_to(CONFIG.parent))
         for path, text in rendered().items()
@@ -91,11 +93,11 @@ def differing() -> list[str]:
 
 
 def main() -> int:
-    """Write, or check."""
+    """Write the manifests, or compare them with --check. Return the exit code."""
     stale = differing()
     if "--check" in sys.argv[1:]:
         if stale:
-            print(f"not as the inventory says: {', '.join(stale)}. Run {Path(__file__).name}.", file=sys.stderr)
+            print(f"Out of date: {', '.join(stale)}. Run {Path(__file__).name}.", file=sys.stderr)
         return bool(stale)
     for path, text in rendered().items():
         path.parent.mkdir(parents=True, exist_ok=True)

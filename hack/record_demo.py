@@ -1,6 +1,6 @@
-"""Record the pictures of docs/try-it.md: run the demo in a terminal of its own and keep what that showed.
+"""Record the screenshots for docs/try-it.md by running the demo in a pseudo-terminal.
 
-Usage: record_demo.py     writes docs/demo.svg (while the machines work) and docs/demo-summary.svg (at the end)
+Run it without arguments. It writes docs/demo.svg (while the machines are ready) and docs/demo-summary.svg (at the end).
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from rich.text import Text
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 COLUMNS, LINES = 112, 44
-DURING = "The machines are ready"
+SCREENSHOT_TRIGGER = "The machines are ready"
 
 
 def main() -> int:
-    """Run and write; returns the demo's exit code."""
+    """Run the demo, write the screenshots and return the demo's exit code."""
     screen = pyte.Screen(COLUMNS, LINES)
     stream = pyte.ByteStream(screen)
     master, slave = pty.openpty()
@@ -38,7 +38,7 @@ def main() -> int:
         env=environment,
     )
     os.close(slave)
-    taken = False
+    captured = False
     while True:
         if not select.select([master], [], [], 1.0)[0]:
             if demo.poll() is not None:
@@ -46,34 +46,36 @@ def main() -> int:
             continue
         try:
             data = os.read(master, 65536)
-        except OSError:  # the other end is closed: the demo is over
+        except OSError:  # The demo has exited and closed the terminal.
             break
         stream.feed(data)
-        shown = "\n".join(screen.display)
-        if not taken and DURING in shown and shown.count("● on") == 2:
-            taken = True
-            save(screen, "demo.svg", "homelab-autoscaler demo")
+        screen_text = "\n".join(screen.display)
+        if not captured and SCREENSHOT_TRIGGER in screen_text and screen_text.count("● on") == 2:
+            captured = True
+            save_screenshot(screen, "demo.svg", "homelab-autoscaler demo")
     code = demo.wait()
-    save(screen, "demo-summary.svg", "homelab-autoscaler demo")
+    save_screenshot(screen, "demo-summary.svg", "homelab-autoscaler demo")
     return code
 
 
-def save(screen: pyte.Screen, name: str, title: str) -> None:
-    """Write what the screen shows."""
-    lines = [line_of(screen, number) for number in range(LINES)]
+def save_screenshot(screen: pyte.Screen, name: str, title: str) -> None:
+    """Write the screen's content to an SVG file in docs/."""
+    lines = [screen_line(screen, number) for number in range(LINES)]
     while lines and not lines[-1].plain.strip():
         lines.pop()
     console = Console(record=True, width=COLUMNS, file=io.StringIO(), force_terminal=True, color_system="truecolor")
     for line in lines:
         console.print(line, no_wrap=True, overflow="crop")
-    # Without the web font: a picture should not call home.
+    # Remove the web font, so that viewing the image makes no external request.
     picture = re.sub(r"@font-face \{.*?\n    \}", "", console.export_svg(title=title), flags=re.DOTALL)
     (DOCS / name).write_text(picture, encoding="utf-8")
 
 
-def line_of(screen: pyte.Screen, number: int) -> Text:
-    """One line with its colours, in as few pieces as it has."""
-    cells = [(screen.buffer[number][column].data, style_of(screen.buffer[number][column])) for column in range(COLUMNS)]
+def screen_line(screen: pyte.Screen, number: int) -> Text:
+    """Return one styled line of the screen, merging adjacent cells with the same style."""
+    cells = [
+        (screen.buffer[number][column].data, cell_style(screen.buffer[number][column])) for column in range(COLUMNS)
+    ]
     text = Text()
     for style, run in itertools.groupby(cells, key=lambda cell: cell[1]):
         text.append("".join(data for data, _ in run), style=style or None)
@@ -81,18 +83,18 @@ def line_of(screen: pyte.Screen, number: int) -> Text:
     return text
 
 
-def style_of(cell: pyte.screens.Char) -> str:
-    """A cell's style as rich writes it."""
+def cell_style(cell: pyte.screens.Char) -> str:
+    """Return the Rich style of a cell."""
     return " ".join(
-        part for part in ("bold" if cell.bold else "", "" if cell.fg == "default" else colour(cell.fg)) if part
+        part for part in ("bold" if cell.bold else "", "" if cell.fg == "default" else rich_color(cell.fg)) if part
     )
 
 
-def colour(name: str) -> str:
-    """Names as rich has them, from names as the emulator has them."""
-    named = {"brown": "yellow", "brightbrown": "bright_yellow"}
-    if name in named:
-        return named[name]
+def rich_color(name: str) -> str:
+    """Convert a pyte color name to a Rich color name."""
+    renamed = {"brown": "yellow", "brightbrown": "bright_yellow"}
+    if name in renamed:
+        return renamed[name]
     if re.fullmatch(r"[0-9a-f]{6}", name):
         return f"#{name}"
     return name.replace("bright", "bright_") if name.startswith("bright") else name

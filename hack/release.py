@@ -1,4 +1,4 @@
-"""Write the files of a release: the install as one file and, given the image's tarball, its SBOM and checksums."""
+"""Write the release files: single-file install manifests and, given the image tarball, its SBOM and checksums."""
 
 from __future__ import annotations
 
@@ -15,29 +15,29 @@ import yaml
 
 ROOT = Path(__file__).resolve().parent.parent
 SBOM = "venv/sbom.cdx.json"
-PINNED = re.compile(r"[a-z0-9][\w.:/-]*(:(?!latest$)\w[\w.-]*|@sha256:[0-9a-f]{64})")
+PINNED_IMAGE = re.compile(r"[a-z0-9][\w.:/-]*(:(?!latest$)\w[\w.-]*|@sha256:[0-9a-f]{64})")
 
 
 def manifests(image: str) -> dict[str, bytes]:
-    """File name to content. The one without kinds is for the way back, on which the newer kinds have to stay."""
-    install = _objects("default", image)
+    """Return the content of each manifest, by file name. The one without CRDs is for rollbacks, which keep them."""
+    install = _build_objects("default", image)
     files = {
         "install.yaml": install,
         "install-without-crds.yaml": [body for body in install if body["kind"] != "CustomResourceDefinition"],
-        "agent.yaml": _objects("agent", image),
+        "agent.yaml": _build_objects("agent", image),
     }
     return {name: yaml.dump_all(objects, Dumper=yaml.CSafeDumper, encoding="utf-8") for name, objects in files.items()}
 
 
-def bill_of_materials(archive: Path) -> bytes:
-    """The one that the image holds, in its last layer."""
+def read_sbom(archive: Path) -> bytes:
+    """Return the SBOM from the last layer of the image."""
     with tarfile.open(archive) as image:
         (manifest,) = json.load(image.extractfile("manifest.json"))
         with tarfile.open(fileobj=image.extractfile(manifest["Layers"][-1])) as layer:
             return layer.extractfile(SBOM).read()
 
 
-def _objects(folder: str, image: str) -> list[dict]:
+def _build_objects(folder: str, image: str) -> list[dict]:
     text = subprocess.check_output([Path(sys.executable).with_name("kubectl"), "kustomize", ROOT / "config" / folder])
     objects = list(yaml.load_all(text, yaml.CSafeLoader))
     for body in objects:
@@ -49,24 +49,24 @@ def _objects(folder: str, image: str) -> list[dict]:
 
 
 def main() -> None:
-    """Write them, and print their paths."""
+    """Write the release files and print their paths."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("image", help="NAME:TAG or NAME@sha256:…")
     parser.add_argument("folder", type=Path)
     parser.add_argument("--archive", type=Path, help="the image's tarball, in that folder")
-    asked = parser.parse_args()
-    if not PINNED.fullmatch(asked.image):
-        parser.error(f'IMAGE "{asked.image}" names no version: write NAME:VERSION or NAME@sha256:…')
-    files = manifests(asked.image)
-    if asked.archive:
-        files[Path(SBOM).name] = bill_of_materials(asked.archive)
-        summed = {**files, asked.archive.name: asked.archive.read_bytes()}
-        lines = [f"{hashlib.sha256(content).hexdigest()}  {name}\n" for name, content in summed.items()]
+    options = parser.parse_args()
+    if not PINNED_IMAGE.fullmatch(options.image):
+        parser.error(f'IMAGE "{options.image}" names no version: write NAME:VERSION or NAME@sha256:…')
+    files = manifests(options.image)
+    if options.archive:
+        files[Path(SBOM).name] = read_sbom(options.archive)
+        checksummed = {**files, options.archive.name: options.archive.read_bytes()}
+        lines = [f"{hashlib.sha256(content).hexdigest()}  {name}\n" for name, content in checksummed.items()]
         files["SHA256SUMS"] = "".join(lines).encode()
-    asked.folder.mkdir(parents=True, exist_ok=True)
+    options.folder.mkdir(parents=True, exist_ok=True)
     for name, content in files.items():
-        (asked.folder / name).write_bytes(content)
-        print(asked.folder / name)
+        (options.folder / name).write_bytes(content)
+        print(options.folder / name)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Hooks of MkDocs by which pages that are written for the repository read the same on the site."""
+"""MkDocs hooks that make Markdown written for the repository render the same way on the documentation site."""
 
 from __future__ import annotations
 
@@ -18,48 +18,50 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
-FROM_THE_TOP = ("CHANGELOG.md", "CONTRIBUTING.md")
+ROOT_PAGES = ("CHANGELOG.md", "CONTRIBUTING.md")
 _LINK = re.compile(r"\[([^\[\]`]*|`[^`]*`)\]\(([\w./-]+)(#[\w-]+)?\)")
 _log = logging.getLogger("mkdocs.hooks")
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    """Take in the pages that custom keeps at the top of a repository."""
-    for name in FROM_THE_TOP:
+    """Add the pages that are conventionally kept in the repository root."""
+    for name in ROOT_PAGES:
         files.append(File.generated(config, name, abs_src_path=str(ROOT / name)))
     return files
 
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
-    """A page as MkDocs needs it; a comment before its heading would cost it its title."""
+    """Adapt links and lists for MkDocs, and remove a leading comment, which would hide the page's title."""
     text = re.sub(r"\A<!--.*?-->\n", "", markdown)
-    return _lists(_LINK.sub(lambda link: _link(link, page), text))
+    return _reindent_lists(_LINK.sub(lambda link: _rewrite_link(link, page), text))
 
 
-def _link(link: re.Match[str], page: Page) -> str:
-    """A link to a file of the repository that is no page becomes its path; the file has to be there."""
-    words, path, anchor = link.groups("")
+def _rewrite_link(link: re.Match[str], page: Page) -> str:
+    """Rewrite a relative link. A link to a file outside docs/ becomes its path, and the file must exist."""
+    label, path, anchor = link.groups("")
     target = (Path(str(page.file.abs_src_path)).parent / path).resolve()
-    if target.parent == ROOT and target.name in FROM_THE_TOP:
+    if target.parent == ROOT and target.name in ROOT_PAGES:
         target = DOCS / target.name
     if target.is_relative_to(DOCS):
-        return f"[{words}]({os.path.relpath(target, (DOCS / page.file.src_uri).parent)}{anchor})"
+        return f"[{label}]({os.path.relpath(target, (DOCS / page.file.src_uri).parent)}{anchor})"
     if not target.exists():
-        _log.warning("%s links to %s, which is not there", page.file.src_uri, path)
-    shown = os.path.relpath(target, ROOT)
-    return f"`{shown}`" if words.strip("`/") == shown else f"{words} (`{shown}`)"
+        _log.warning("%s links to %s, which does not exist", page.file.src_uri, path)
+    repo_path = os.path.relpath(target, ROOT)
+    return f"`{repo_path}`" if label.strip("`/") == repo_path else f"{label} (`{repo_path}`)"
 
 
-def _lists(text: str) -> str:
-    """CommonMark indents an item by the width of its marker; MkDocs wants four, and blank lines around blocks."""
+def _reindent_lists(text: str) -> str:
+    """Convert CommonMark lists for MkDocs, which needs four-space indentation and blank lines around blocks."""
     lines = text.split("\n")
     tokens = MarkdownIt().parse(text)
-    apart = {token.map[0] for token in tokens if token.map and token.type.endswith("list_open") and not token.level}
+    blank_before = {
+        token.map[0] for token in tokens if token.map and token.type.endswith("list_open") and not token.level
+    }
     for item in tokens:
         if item.type == "list_item_open" and item.map:
             first, end = item.map
-            more = " " * (3 - len(item.info + item.markup))
-            lines[first + 1 : end] = [line and more + line for line in lines[first + 1 : end]]
+            padding = " " * (3 - len(item.info + item.markup))
+            lines[first + 1 : end] = [line and padding + line for line in lines[first + 1 : end]]
             if "" in lines[first:end]:
-                apart |= {first, end}
-    return "\n".join(f"\n{line}" if number in apart else line for number, line in enumerate(lines))
+                blank_before |= {first, end}
+    return "\n".join(f"\n{line}" if number in blank_before else line for number, line in enumerate(lines))

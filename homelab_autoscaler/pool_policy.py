@@ -1,8 +1,9 @@
-"""What a pool declares and cannot have: taints that its nodes never lose, machines of which nobody knows the size.
+"""Detect pool configurations that cannot work: conflicting taints and unknown machine capacity.
 
-Inside one Group the CRD refuses such taints. Between a slot and its Group they are refused at admission, and again
-before an operation, for objects that admission did not see: each boot would fail at the readiness gate, and blame the
-node.
+A taint conflicts if the operator adds it to a node and the readiness gate waits for its removal. Every startup would
+then time out, and the node would appear to be at fault. The CRD rejects conflicts within a Group, and the validating
+webhook rejects conflicts between a slot and its Group. The check runs again before each operation, for objects that the
+webhook did not see.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node
 
-_OF_KUBERNETES: Final = frozenset(
+_KUBERNETES_TAINTS: Final = frozenset(
     {
         names.TAINT_NOT_READY,
         names.TAINT_UNREACHABLE,
@@ -24,25 +25,25 @@ _OF_KUBERNETES: Final = frozenset(
         names.TAINT_UNINITIALIZED,
     }
 )
-_ASKED_FOR: Final = ("cpu", "memory")
+_REQUIRED_RESOURCES: Final = ("cpu", "memory")
 
 
-def unknown_capacity(group: Group, slots: Sequence[Node]) -> str | None:
-    """What the autoscaler is not told of the pool's machines while none of them is registered; None if it knows.
+def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
+    """Return a warning if the pool does not declare its machines' CPU and memory, or None.
 
-    Of a resource that nobody declares it is told zero: a pod that asks for it is believed to fit on no machine, and the
-    pool is never scaled from zero.
+    While no node is registered, Cluster Autoscaler sees zero for an undeclared resource. It concludes that pods
+    requesting the resource do not fit, and never scales the pool up from zero.
 
     Args:
-        group: the pool.
-        slots: its slots; without one nothing can be scaled anyway.
+        group: The pool's Group.
+        slots: The pool's slots. An empty pool gets no warning, because it cannot scale anyway.
     """
     template = group.spec.template
-    told = {*template.capacity, *template.allocatable} if template else set()
-    if not told:
+    known = {*template.capacity, *template.allocatable} if template else set()
+    if not known:
         declared = [set(slot.spec.capacity) for slot in slots if slot.spec.capacity]
-        told = set.intersection(*declared) if declared else set()
-    missing = [name for name in _ASKED_FOR if name not in told]
+        known = set.intersection(*declared) if declared else set()
+    missing = [name for name in _REQUIRED_RESOURCES if name not in known]
     if not missing or not slots:
         return None
     return (
@@ -52,27 +53,25 @@ def unknown_capacity(group: Group, slots: Sequence[Node]) -> str | None:
     )
 
 
-def never_ready(slot: Node, group: Group) -> Iterator[tuple[str, str]]:
-    """(field path, what is wrong and what would be right) of every taint that is put on and waited for at once.
+def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:
+    """Yield (field path, message) for each configured taint that would block the readiness gate forever.
 
-    Args:
-        slot: the slot; its own taints come first.
-        group: its Group.
+    The slot's taints come first, then those of its Group.
     """
-    waited_for = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
-    places = [
+    readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
+    configured = [
         *((f"spec.nodeTaints[{index}]", taint) for index, taint in enumerate(slot.spec.node_taints)),
         *((f'Group "{group.name}" spec.nodeTaints', taint) for taint in group.spec.node_taints),
     ]
-    for path, taint in places:
-        shown = f'"{taint.key}:{taint.effect}"'
-        if (taint.key, taint.effect) in waited_for:
+    for path, taint in configured:
+        quoted = f'"{taint.key}:{taint.effect}"'
+        if (taint.key, taint.effect) in readiness_taints:
             yield (
                 path,
                 (
-                    f'{shown} is in nodeReadinessTaints of Group "{group.name}": a node that keeps it is never '
+                    f'{quoted} is in nodeReadinessTaints of Group "{group.name}": a node that keeps it is never '
                     "ready, take it out of one of the two"
                 ),
             )
-        elif taint.key in _OF_KUBERNETES:
-            yield path, f"{shown} is Kubernetes' own and says that a node is not ready: take it out"
+        elif taint.key in _KUBERNETES_TAINTS:
+            yield path, f"{quoted} is Kubernetes' own and says that a node is not ready: take it out"

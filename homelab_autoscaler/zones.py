@@ -1,7 +1,7 @@
-"""Time zones, by the data that is installed with this program, whatever the machine has.
+"""Time zone lookups that use the bundled tzdata package instead of the host's database.
 
-Rules change several times a year. With the package's data two managers of one version agree, and `homelab-autoscaler
-version` says by which rules they go.
+Time zone rules change several times a year. With bundled data, managers of the same version always agree.
+`homelab-autoscaler version` prints the release in use.
 """
 
 from __future__ import annotations
@@ -17,71 +17,71 @@ import tzdata
 from homelab_api.meta import abbreviate
 
 VERSION: Final[str] = tzdata.IANA_VERSION
-"""Release of the IANA time zone database, like `2026f`."""
+"""The release of the IANA time zone database, for example `2026f`."""
 
-_STRIDE: Final = timedelta(days=5)
-"""No zone ever changed its offset twice within six days, so that none is missed between two looks."""
+_SEARCH_STEP: Final = timedelta(days=5)
+"""No zone has ever changed its offset twice within six days, so this step cannot skip a change."""
 _SECOND: Final = timedelta(seconds=1)
 
 
 @cache
-def names() -> frozenset[str]:
-    """Every name that `zone` knows, like `Europe/Berlin`."""
+def zone_names() -> frozenset[str]:
+    """Return all known time zone names, for example `Europe/Berlin`."""
     return frozenset(resources.files(tzdata).joinpath("zones").read_text(encoding="utf-8").split())
 
 
 @cache
-def zone(name: str) -> ZoneInfo:
-    """The zone of that name.
+def load_zone(name: str) -> ZoneInfo:
+    """Return the time zone with the given name.
 
     Raises:
-        ValueError: there is none; upper and lower case count.
+        ValueError: The name is unknown. Names are case-sensitive.
     """
-    if name not in names():
+    if name not in zone_names():
         raise ValueError(f'no time zone is named "{abbreviate(name)}"')
     with resources.files(tzdata).joinpath("zoneinfo", *name.split("/")).open("rb") as data:
         return ZoneInfo.from_file(data, key=name)
 
 
 def zone_or_utc(name: str) -> tzinfo:
-    """The zone of that name; UTC for a name that is none. `str` of it says which it is."""
-    return zone(name) if name != "UTC" and name in names() else UTC
+    """Return the time zone with the given name, or UTC if the name is unknown."""
+    return load_zone(name) if name != "UTC" and name in zone_names() else UTC
 
 
-def offset(place: ZoneInfo, instant: datetime) -> timedelta:
-    """How far the zone's clocks are ahead of UTC at an aware instant."""
-    return instant.astimezone(place).utcoffset() or timedelta()
+def utc_offset(tz: ZoneInfo, timestamp: datetime) -> timedelta:
+    """Return the zone's offset from UTC at a timezone-aware time."""
+    return timestamp.astimezone(tz).utcoffset() or timedelta()
 
 
-def next_shift(place: ZoneInfo, start: datetime, end: datetime) -> datetime | None:
-    """The first instant after `start`, up to `end`, from which on the zone's clocks show another offset.
+def next_offset_change(tz: ZoneInfo, start: datetime, end: datetime) -> datetime | None:
+    """Return the first time in (start, end] at which the zone's UTC offset changes, or None.
 
     Args:
-        place: the zone.
-        start: in UTC, of whole seconds, as all changes of clocks are.
-        end: in UTC.
+        tz: The time zone.
+        start: A UTC time in whole seconds. Offsets only change on whole seconds.
+        end: A UTC time.
     """
-    before = offset(place, start)
+    old_offset = utc_offset(tz, start)
     while start < end:
-        probe = min(start + _STRIDE, end)
-        if offset(place, probe) != before:
-            return _bisect(place, start, probe, before)
+        probe = min(start + _SEARCH_STEP, end)
+        if utc_offset(tz, probe) != old_offset:
+            return _bisect(tz, start, probe, old_offset)
         start = probe
     return None
 
 
-def _bisect(place: ZoneInfo, low: datetime, high: datetime, before: timedelta) -> datetime:
-    """The whole second in (low, high] at which the offset is no longer `before`; at `high` it is not."""
+def _bisect(tz: ZoneInfo, low: datetime, high: datetime, old_offset: timedelta) -> datetime:
+    """Return the second in (low, high] at which the offset changes. It must differ at `high`."""
     first, last = 0, -(-(high - low) // _SECOND)
     while last - first > 1:
         middle = (first + last) // 2
-        if offset(place, low + middle * _SECOND) == before:
+        if utc_offset(tz, low + middle * _SECOND) == old_offset:
             first = middle
         else:
             last = middle
     return low + last * _SECOND
 
 
-def utc(instant: datetime) -> datetime:
-    """The instant in UTC, its whole second."""
-    return instant.astimezone(UTC).replace(microsecond=0)
+def to_utc_second(timestamp: datetime) -> datetime:
+    """Convert a time to UTC and round it down to a whole second."""
+    return timestamp.astimezone(UTC).replace(microsecond=0)

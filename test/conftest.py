@@ -8,9 +8,9 @@ import pytest
 from hypothesis import HealthCheck, find, settings
 from hypothesis import strategies as st
 
-# No test asserts a duration: a busy machine makes an example slow, not wrong.
-settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("unhurried")
+# No test asserts a duration, so Hypothesis must not fail an example that is slow on a busy machine.
+settings.register_profile("no-deadline", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.load_profile("no-deadline")
 
 LONG_TIMEOUT = 600
 """Seconds. A test with at least this timeout is started early."""
@@ -18,7 +18,7 @@ LONG_TIMEOUT = 600
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
-    """Keep the garbage collector from scanning the imported modules and collected tests again and again."""
+    """Freeze the objects created during collection so that the garbage collector does not rescan them."""
     gc.disable()
     try:
         return (yield)
@@ -34,13 +34,13 @@ def pytest_collection():
 def pytest_collection_modifyitems(items):
     """Put the long tests at the start of each worker's share, so that no worker is left running one alone."""
     workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    long, others = [], []
+    long_tests, others = [], []
     for item in items:
-        limits = [mark.args[0] for mark in item.iter_markers("timeout")]
-        (long if max(limits, default=0) >= LONG_TIMEOUT else others).append(item)
-    rest = iter(others)
-    dealt = []
+        timeouts = [mark.args[0] for mark in item.iter_markers("timeout")]
+        (long_tests if max(timeouts, default=0) >= LONG_TIMEOUT else others).append(item)
+    remaining = iter(others)
+    ordered = []
     for number in range(workers):
-        share = long[number::workers]
-        dealt += [*share, *islice(rest, max(0, len(items) // workers - len(share)))]
-    items[:] = [*dealt, *rest]
+        share = long_tests[number::workers]
+        ordered += [*share, *islice(remaining, max(0, len(items) // workers - len(share)))]
+    items[:] = [*ordered, *remaining]

@@ -1,5 +1,6 @@
-"""The API of the Homelab Autoscaler as a package of its own: types, constants and nothing that acts.
+"""API types and constants of the Homelab Autoscaler.
 
-`meta` holds what every Kubernetes object has, `core` small read views of built-in kinds, `v2alpha1` our kinds.
-Depends on pydantic only, so that any program can import it to build or read our objects.
+Start with `v2alpha1`, which defines Group, Node (slot), NodeClaim and NodeReclaim. `fivespot` defines ScheduledMachine,
+`core` has partial models of built-in kinds, and `meta` has the base classes. The types depend only on pydantic, so any
+program can import them to build or read these objects.
 """

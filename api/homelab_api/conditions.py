@@ -1,4 +1,4 @@
-"""Merging of status conditions: by type, and a transition time that moves only with the status."""
+"""Helpers to build status conditions and merge them by type."""
 
 from __future__ import annotations
 
@@ -11,47 +11,53 @@ if TYPE_CHECKING:
     from datetime import datetime
 
 
-LONGEST_MESSAGE: Final = 1024
-"""Characters of a message; as long as Kubernetes lets the message of an Event be."""
+MAX_MESSAGE_LENGTH: Final = 1024
+"""Maximum length of a message in characters. Kubernetes has the same limit for the message of an Event."""
 
 
-def condition(
-    kind: str,
-    status: bool | None,  # noqa: FBT001 - a condition is its status; it reads as kind, True, reason
+def new_condition(
+    condition_type: str,
+    status: bool | None,  # noqa: FBT001 - calls read naturally as (type, True, reason)
     reason: str,
     message: str = "",
     observed_generation: int | None = None,
 ) -> Condition:
-    """A condition to be merged; `status` None is Unknown. The merge sets its transition time."""
-    text = "Unknown" if status is None else str(status)
-    said = readable(message)
-    return Condition(type=kind, status=text, reason=reason, message=said, observed_generation=observed_generation)
+    """Build a condition for `merge_conditions`, which sets its transition time. A `status` of None means Unknown."""
+    status_text = "Unknown" if status is None else str(status)
+    safe_message = sanitize_message(message)
+    return Condition(
+        type=condition_type,
+        status=status_text,
+        reason=reason,
+        message=safe_message,
+        observed_generation=observed_generation,
+    )
 
 
-def readable(text: str, limit: int = LONGEST_MESSAGE) -> str:
-    """Text of other people's making, for a message: one printable line of at most `limit` characters.
+def sanitize_message(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
+    """Convert untrusted text to one printable line of at most `limit` characters.
 
-    Nodes and owners say what they like and as much as they like. A message that the schema refuses would keep the
-    write that carries it from ever being made; one with control characters would write to people's terminals.
+    Text from nodes and users can have any length and content. An overlong message would make the API server reject the
+    whole status update, and control characters would end up in the user's terminal.
     """
     line = "".join(character if character.isprintable() else " " for character in text[: limit + 1])
     return line if len(line) <= limit else f"{line[: limit - 1]}…"
 
 
 def merge_conditions(current: Sequence[Condition], changes: Iterable[Condition], now: datetime) -> list[Condition]:
-    """`current` with `changes` put in by type, in stable order.
+    """Return `current` with `changes` merged in by type, keeping the order.
 
-    A change with the status of before keeps the transition time of before, so that a condition's time says since
-    when it holds. An unchanged condition is returned as it was, so that writing the result changes nothing.
+    The transition time only changes when the status does. Merging an unchanged condition therefore gives an equal
+    result, and writing that result is a no-op.
     """
     merged = {entry.type: entry for entry in current}
     for change in changes:
-        before = merged.get(change.type)
-        since = before.last_transition_time if before and before.status == change.status else now
-        merged[change.type] = change.model_copy(update={"last_transition_time": since})
+        previous = merged.get(change.type)
+        transition_time = previous.last_transition_time if previous and previous.status == change.status else now
+        merged[change.type] = change.model_copy(update={"last_transition_time": transition_time})
     return list(merged.values())
 
 
-def without(current: Sequence[Condition], *kinds: str) -> list[Condition]:
-    """`current` without the conditions of these types."""
-    return [entry for entry in current if entry.type not in kinds]
+def without_conditions(current: Sequence[Condition], *condition_types: str) -> list[Condition]:
+    """Return `current` without the conditions of the given types."""
+    return [entry for entry in current if entry.type not in condition_types]

@@ -1,8 +1,7 @@
-"""What every Kubernetes object has: metadata, conditions, times, durations, and the base of all models.
+"""Base classes and common types of all Kubernetes objects: metadata, conditions, times and durations.
 
-Models are frozen: an object that was read is evidence and is never edited in place. JSON names are camelCase
-(aliases), Python names snake_case. Unknown fields of a *read* object are ignored, so that a newer server or a
-newer version of a kind does not break an older manager; what may be *written* is checked by the CRD schema.
+Models are immutable. Field names are camelCase in JSON and snake_case in Python. Unknown fields are ignored on read, so
+a newer API server or CRD does not break an older manager. The CRD schema validates writes.
 """
 
 from __future__ import annotations
@@ -15,9 +14,9 @@ from typing import Annotated, Any, ClassVar, Self, TypeAlias
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
 from pydantic.alias_generators import to_camel
 
-from homelab_api.schema import Bounds, ListKind, OneOf, Rule
+from homelab_api.schema import Bounds, CelRule, ListType, OneOf
 
-# JSON as it travels. Any is right here: the wire is untyped until a model has read it.
+# Raw JSON, before a model has validated it.
 JsonObject: TypeAlias = dict[str, Any]
 
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
@@ -33,10 +32,10 @@ def abbreviate(text: str, limit: int = MAX_SCALAR_LENGTH) -> str:
 
 
 def parse_duration(text: str) -> timedelta:
-    """Read a Go duration string such as `12m10s`.
+    """Parse a Go duration string such as `12m10s`.
 
     Raises:
-        ValueError: naming the text and the accepted form; a bare number has no unit and is refused.
+        ValueError: The text is not a duration. A number without a unit is also rejected.
     """
     # The regular expression takes quadratic time and holds the interpreter lock.
     if len(text) > MAX_SCALAR_LENGTH:
@@ -51,43 +50,43 @@ def parse_duration(text: str) -> timedelta:
 
 
 def format_duration(value: timedelta) -> str:
-    """Write a duration the way Go does: `12m10s`, `1h0m0s`, `0s`, `1.5s`."""
+    """Format a duration as Go does, for example `12m10s`, `1h0m0s`, `0s` or `1.5s`."""
     seconds = value.total_seconds()
     if seconds < 0:
         return "-" + format_duration(-value)
     whole, fraction = divmod(seconds, 1)
-    hours, rest = divmod(int(whole), 3600)
-    minutes, secs = divmod(rest, 60)
+    hours, remainder = divmod(int(whole), 3600)
+    minutes, secs = divmod(remainder, 60)
     tail = f"{secs + fraction:.6f}".rstrip("0").rstrip(".") + "s"
     if hours:
         return f"{hours}h{minutes}m{tail}"
     return f"{minutes}m{tail}" if minutes else tail
 
 
-def _read_duration(value: object) -> object:
+def _validate_duration(value: object) -> object:
     if isinstance(value, int | float):
-        raise ValueError(f'duration {value} has no unit: write "{value}s" for seconds')  # noqa: TRY004 - pydantic's
+        raise ValueError(f'duration {value} has no unit: write "{value}s" for seconds')  # noqa: TRY004 - for pydantic
     return parse_duration(value) if isinstance(value, str) else value
 
 
 Duration = Annotated[
     timedelta,
-    BeforeValidator(_read_duration),
+    BeforeValidator(_validate_duration),
     PlainSerializer(format_duration, return_type=str, when_used="always"),
 ]
 
 
 def format_time(value: datetime) -> str:
-    """RFC 3339 in UTC; fractions only when there are some, so that whole seconds look as Kubernetes writes them."""
+    """Format a time as RFC 3339 in UTC. Whole seconds get no fraction, as in Kubernetes."""
     try:
         utc = value.astimezone(UTC).replace(tzinfo=None)
-    except OverflowError:  # The API server stores an instant whose offset puts it beyond the years 1 to 9999.
+    except OverflowError:  # The API server accepts times whose offset puts them outside the years 1 to 9999.
         utc = value.replace(tzinfo=None)
     return utc.isoformat(timespec="microseconds" if utc.microsecond else "seconds") + "Z"
 
 
 def format_micro_time(value: datetime) -> str:
-    """RFC 3339 with exactly six fraction digits: Leases refuse anything else."""
+    """Format a time as RFC 3339 with exactly six fractional digits, as Leases require."""
     return value.astimezone(UTC).replace(tzinfo=None).isoformat(timespec="microseconds") + "Z"
 
 
@@ -96,7 +95,7 @@ MicroTime = Annotated[datetime, PlainSerializer(format_micro_time, return_type=s
 
 
 class KubeModel(BaseModel):
-    """Base of every model: frozen, camelCase on the wire, unknown fields ignored when read."""
+    """Base class of all models: immutable, camelCase in JSON, and tolerant of unknown fields."""
 
     model_config = ConfigDict(
         frozen=True,
@@ -106,34 +105,37 @@ class KubeModel(BaseModel):
         ser_json_timedelta="float",
     )
 
-    rules: ClassVar[tuple[Rule, ...]] = ()
-    """Rules of the CRD schema about the object as a whole; not enforced when it is read."""
+    rules: ClassVar[tuple[CelRule, ...]] = ()
+    """CEL rules that the CRD applies to the whole object. They are not checked on read."""
 
     def to_json(self) -> JsonObject:
-        """The object as JSON values, without unset optional fields (None is left out)."""
+        """Return the object as JSON values, omitting fields that are None."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
-    def to_replacement(self) -> JsonObject:
-        """The object as JSON values with a null for each unset field.
+    def to_replacement_patch(self) -> JsonObject:
+        """Return the object as JSON values for a merge patch that replaces the stored value completely.
 
-        In a merge patch it takes the place of the whole object that was there: what is unset now is gone. With
-        `to_json` a field of the object before would stay, and be read as one of the new. A list takes the place of the
-        one before as it is: in its entries an unset field is left out.
+        Unset fields become null, so the patch removes their old values. With `to_json` the old values would remain. A
+        merge patch replaces lists as a whole, so unset fields inside lists are omitted.
         """
-        return {key: _in_place(value) for key, value in self.model_dump(mode="json", by_alias=True).items()}
+        return {key: _drop_nulls_in_lists(value) for key, value in self.model_dump(mode="json", by_alias=True).items()}
 
 
-def _in_place(value: Any, *, listed: bool = False) -> Any:
-    """The value without the nulls that no merge patch would take for "gone": those below a list."""
+def _drop_nulls_in_lists(value: Any, *, in_list: bool = False) -> Any:
+    """Remove nulls inside lists, where a merge patch would store them instead of deleting the field."""
     if isinstance(value, list):
-        return [_in_place(entry, listed=True) for entry in value]
+        return [_drop_nulls_in_lists(entry, in_list=True) for entry in value]
     if isinstance(value, dict):
-        return {key: _in_place(entry, listed=listed) for key, entry in value.items() if entry is not None or not listed}
+        return {
+            key: _drop_nulls_in_lists(entry, in_list=in_list)
+            for key, entry in value.items()
+            if entry is not None or not in_list
+        }
     return value
 
 
 class OwnerReference(KubeModel):
-    """A reference from a dependant to an object that owns it; garbage collection follows `uid`."""
+    """A reference to the owner of an object. The garbage collector identifies the owner by `uid`."""
 
     api_version: str
     kind: str
@@ -144,7 +146,7 @@ class OwnerReference(KubeModel):
 
 
 class ObjectMeta(KubeModel):
-    """metadata of any object. Server-set fields are empty on objects that were never stored."""
+    """Object metadata. Fields that the API server sets are empty until the object is stored."""
 
     name: str = ""
     namespace: str | None = None
@@ -159,33 +161,33 @@ class ObjectMeta(KubeModel):
     owner_references: list[OwnerReference] = Field(default_factory=list)
 
     def controller_owner(self) -> OwnerReference | None:
-        """The owner that manages this object, if one is marked so."""
+        """Return the owner reference with `controller: true`, or None."""
         return next((owner for owner in self.owner_references if owner.controller), None)
 
 
 class Condition(KubeModel):
-    """One entry of status.conditions; merged by `type`, its transition time moves only with `status`."""
+    """An entry of `status.conditions`, identified by `type`."""
 
     type: Annotated[str, Bounds(min_length=1, max_length=316)]
-    """What the condition is about."""
+    """Type of the condition."""
     status: Annotated[str, OneOf(("True", "False", "Unknown"))] = Field(pattern="^(True|False|Unknown)$")
     """True, False or Unknown."""
     reason: Annotated[str, Bounds(max_length=1024)] = ""
-    """Why, in one word that a program may match on."""
+    """Machine-readable reason in CamelCase."""
     message: Annotated[str, Bounds(max_length=32768)] = ""
-    """Why, in words, with names and numbers."""
+    """Human-readable details."""
     last_transition_time: Time | None = None
     """When `status` last changed."""
     observed_generation: int | None = None
-    """The generation of the spec that the condition is about."""
+    """Generation of the spec that the condition describes."""
 
 
-Conditions = Annotated[list[Condition], ListKind("map", ("type",)), Bounds(max_items=32)]
+Conditions = Annotated[list[Condition], ListType("map", ("type",)), Bounds(max_items=32)]
 
 
 @dataclass(frozen=True, slots=True)
 class ResourceInfo:
-    """How a kind is reached over the API: group ("" for core), version, kind, plural and scope."""
+    """Identifies an API resource by group ("" for core), version, kind, plural name and scope."""
 
     group: str
     version: str
@@ -195,17 +197,17 @@ class ResourceInfo:
 
     @property
     def api_version(self) -> str:
-        """`group/version`, or `version` alone for the core group."""
+        """`group/version`, or only `version` for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
     def group_resource(self) -> str:
-        """`plural.group`, as error messages name it."""
+        """`plural.group`, as used in API server error messages."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
 
 class KubeObject(KubeModel):
-    """Base of every kind. `resource` says where it lives; `metadata` identifies one object."""
+    """Base class of all kinds. Each subclass sets `resource` to its API resource."""
 
     resource: ClassVar[ResourceInfo]
 
@@ -213,26 +215,26 @@ class KubeObject(KubeModel):
 
     @property
     def name(self) -> str:
-        """metadata.name."""
+        """`metadata.name`."""
         return self.metadata.name
 
     @property
     def namespace(self) -> str:
-        """metadata.namespace, "" for cluster-scoped objects."""
+        """`metadata.namespace`, or "" for a cluster-scoped object."""
         return self.metadata.namespace or ""
 
     @property
     def uid(self) -> str:
-        """metadata.uid: the identity of this object; a name alone never is."""
+        """`metadata.uid`. Use it to identify an object, because a name can be reused."""
         return self.metadata.uid
 
     @property
-    def marked(self) -> bool:
-        """True while the object is being deleted (deletionTimestamp set)."""
+    def deleting(self) -> bool:
+        """Whether the object is being deleted, that is, `metadata.deletionTimestamp` is set."""
         return self.metadata.deletion_timestamp is not None
 
     def to_json(self) -> JsonObject:
-        """As KubeModel.to_json, with apiVersion and kind, and without empty metadata."""
+        """Return the object as a manifest, with `apiVersion` and `kind` and without empty metadata fields."""
         body = super().to_json()
         metadata = {key: value for key, value in body.get("metadata", {}).items() if value not in ("", {}, [])}
         return {
@@ -243,7 +245,7 @@ class KubeObject(KubeModel):
         }
 
     def owner_reference(self, *, controller: bool = False, block_owner_deletion: bool = False) -> OwnerReference:
-        """A reference to this object for a dependant's metadata."""
+        """Return an owner reference to this object, for the metadata of a dependent object."""
         return OwnerReference(
             api_version=self.resource.api_version,
             kind=self.resource.kind,
@@ -255,9 +257,9 @@ class KubeObject(KubeModel):
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
-        """Read one object as the API server sent it.
+        """Parse an object received from the API server.
 
         Raises:
-            pydantic.ValidationError: when a field has another type than this kind says.
+            pydantic.ValidationError: The object does not match the model.
         """
         return cls.model_validate(body)

@@ -1,4 +1,4 @@
-"""Reading what can be read of an object that was stored under the schema of a newer version."""
+"""Tolerant parsing of objects that were stored with the CRD of a newer version of the operator."""
 
 from __future__ import annotations
 
@@ -17,95 +17,104 @@ T = TypeVar("T", bound=BaseModel)
 
 
 class Spec(KubeModel):
-    """The spec of a TolerantObject."""
+    """Base class for the spec of a TolerantObject."""
 
     @property
-    def unread(self) -> tuple[str, str] | None:
-        """Path and text of the first value that could not be read; None if all could."""
+    def unreadable_field(self) -> tuple[str, str] | None:
+        """The path and value of the first field that could not be parsed, or None if all fields were parsed."""
         return None
 
     @property
-    def too_new(self) -> str:
-        """What this version cannot carry out, which only a newer schema lets in; "" if there is no such thing."""
-        return f'{self.unread[0]}: this version cannot read "{self.unread[1]}"' if self.unread else ""
+    def unsupported_reason(self) -> str:
+        """A message naming the setting that needs a newer version of the operator, or "" if there is none."""
+        return (
+            f'{self.unreadable_field[0]}: this version cannot read "{self.unreadable_field[1]}"'
+            if self.unreadable_field
+            else ""
+        )
 
 
 class TolerantObject(KubeObject):
-    """A kind with `spec` and `status` that is never passed over: that would forget a machine, a wish or a veto."""
+    """Base class of kinds that must be parsed even if some of their values are unknown.
+
+    Skipping such an object would make the operator lose track of a machine, a claim or a reclaim.
+    """
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
-        """Read an object; of a stored one as much as can be read. What its spec lacks then is told by `spec.too_new`.
+        """Parse an object. If it comes from the API server, drop the values that cannot be parsed.
+
+        `spec.unsupported_reason` then names the first value that was dropped from the spec.
 
         Raises:
-            pydantic.ValidationError: it does not say which node or slot it is about, or it was never stored and a field
-                has another type.
+            pydantic.ValidationError: A required field, such as the node or slot name, is missing or invalid. Also
+            raised for any invalid field of an object that was never stored.
         """
         try:
             return super().from_json(body)
         except ValidationError:
             if not (body.get("metadata") or {}).get("resourceVersion"):
                 raise
-        said = {part: dict(body.get(part) or {}) for part in ("spec", "status")}
-        unread = cls._stand_in(said["spec"], said["status"])
-        models: dict[str, Any] = {part: cls.model_fields[part].annotation for part in said}
-        spec, left_out = _read_partly(models["spec"], said["spec"])
-        status, _ = _read_partly(models["status"], said["status"])
-        unread |= {f"spec.{path}": value for path, value in left_out.items()}
-        if unread:
-            path, value = next(iter(unread.items()))
+        sections = {section: dict(body.get(section) or {}) for section in ("spec", "status")}
+        unreadable = cls._replace_unknown_values(sections["spec"], sections["status"])
+        models: dict[str, Any] = {section: cls.model_fields[section].annotation for section in sections}
+        spec, left_out = _parse_partially(models["spec"], sections["spec"])
+        status, _ = _parse_partially(models["status"], sections["status"])
+        unreadable |= {f"spec.{path}": value for path, value in left_out.items()}
+        if unreadable:
+            path, value = next(iter(unreadable.items()))
             shown = "…" if isinstance(value, dict | list) else str(value)
-            spec = _part_of(models["spec"])(**vars(spec), left_out=(path, shown))
+            spec = _partial_spec_class(models["spec"])(**vars(spec), left_out=(path, shown))
         return super().from_json({**body, "spec": spec, "status": status})
 
     @classmethod
-    def _stand_in(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
-        """Put safe values in the place of unknown ones that must not be left out; returns those by their paths."""
+    def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
+        """Replace unknown values that cannot be dropped with safe ones, in place. Return the originals by path."""
         del spec, status
         return {}
 
 
-class _Part(Spec):
+class _PartialSpec(Spec):
     left_out: tuple[str, str]
 
     @property
-    def unread(self) -> tuple[str, str]:
+    def unreadable_field(self) -> tuple[str, str]:
         return self.left_out
 
 
 @cache
-def _part_of(model: type[Spec]) -> Any:
-    """The class for what could be read of a spec: whole ones, which are nearly all, carry no field for it."""
-    return type(f"PartOf{model.__name__}", (_Part, model), {"__module__": __name__})
+def _partial_spec_class(model: type[Spec]) -> Any:
+    """Return a subclass of `model` that records a dropped value, so that valid specs need no extra field."""
+    return type(f"PartOf{model.__name__}", (_PartialSpec, model), {"__module__": __name__})
 
 
-def _read_partly(model: type[T], body: JsonObject) -> tuple[T, dict[str, object]]:
-    """The model without the values that it refuses, and these by their paths, like `power.sleep`.
+def _parse_partially(model: type[T], body: JsonObject) -> tuple[T, dict[str, object]]:
+    """Parse a model, dropping invalid values. Return it with the dropped values by path, such as `power.sleep`.
 
-    What cannot be without such a value is left out with it.
+    If a dropped value is a required field of a nested object, that object is dropped too.
 
     Raises:
-        pydantic.ValidationError: the model itself cannot be without one.
+        pydantic.ValidationError: A required field of the top-level model is missing or invalid.
     """
-    rest = copy.deepcopy(body)
-    left_out: dict[str, object] = {}
+    remaining = copy.deepcopy(body)
+    dropped: dict[str, object] = {}
     while True:
         try:
-            return model.model_validate(rest), left_out
+            return model.model_validate(remaining), dropped
         except ValidationError as error:
-            way = _way(rest, error.errors()[0]["loc"])
-            if not way:
+            steps = _walk_path(remaining, error.errors()[0]["loc"])
+            if not steps:
                 raise
-            holder, key = way[-1]
-            left_out[".".join(str(step) for _, step in way)] = holder.pop(key)
+            container, key = steps[-1]
+            dropped[".".join(str(step) for _, step in steps)] = container.pop(key)
 
 
-def _way(value: Any, place: tuple[int | str, ...]) -> list[tuple[Any, int | str]]:
-    """Holder and key of each step towards a place, as far as there is something."""
-    way: list[tuple[Any, int | str]] = []
-    for key in place:
+def _walk_path(value: Any, location: tuple[int | str, ...]) -> list[tuple[Any, int | str]]:
+    """Follow a validation error's location as far as it exists. Return (container, key) for each step."""
+    steps: list[tuple[Any, int | str]] = []
+    for key in location:
         if not (key in value if isinstance(value, dict) else isinstance(value, list) and isinstance(key, int)):
             break
-        way.append((value, key))
+        steps.append((value, key))
         value = value[key]
-    return way
+    return steps

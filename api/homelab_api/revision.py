@@ -1,14 +1,14 @@
-"""The schema number: which fields the CustomResourceDefinitions of this version have.
+"""The schema revision, which identifies the set of fields in this version's CRDs.
 
-An API server drops from an object what its definition does not know, for good. So definitions carry the number, and a
-manager does not lead under a lower one than its own.
+The API server permanently prunes fields that the installed CRD does not define. Each CRD therefore carries the revision
+in an annotation, and a manager does not become leader while the installed revision is lower than its own.
 """
 
 from typing import Final
 
-FIELDS: Final = (
+FIELD_DIGESTS: Final = (
     "a4d8344f901ad27e",  # 1
 )
-"""A digest of the fields of all kinds for each number so far. A test says what to append; entries never change."""
-SCHEMA: Final = len(FIELDS)
-"""The number of this version."""
+"""A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
+SCHEMA_REVISION: Final = len(FIELD_DIGESTS)
+"""The schema revision of this version."""

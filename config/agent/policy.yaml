@@ -1,5 +1,5 @@
 # Generated from homelab_autoscaler/install/agent.py by hack/generate_rbac.py. Do not edit.
-# Why it is as it is stands there.
+# That file explains the design.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

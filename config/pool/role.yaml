@@ -1,5 +1,5 @@
-# Generated from the inventory in homelab_autoscaler/install/rights.py by hack/generate_rbac.py. Do not edit.
-# What each right is for stands there.
+# Generated from homelab_autoscaler/install/permissions.py by hack/generate_rbac.py. Do not edit.
+# That file gives the reason for each permission.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,4 +1,4 @@
-"""Tests of a kopf operator: it runs as its own process, as on a cluster, against a control plane in this one.
+"""Tests for a kopf operator. It runs as a separate process against a control plane in the test process.
 
 pip install 'kube-sandbox[pytest]' kopf kubernetes
 pytest test_websites.py
@@ -18,7 +18,7 @@ from kube_sandbox.apiserver import Fault
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from kube_sandbox.testing import ControlPlane, FaultInjection, WrittenSince
+    from kube_sandbox.testing import ControlPlane, FaultInjection, WriteLogView
 
 HERE = Path(__file__).parent
 KIND = {"apiVersion": "example.dev/v1", "kind": "Website"}
@@ -26,7 +26,7 @@ KIND = {"apiVersion": "example.dev/v1", "kind": "Website"}
 
 @pytest.fixture
 def websites(cluster: ControlPlane, namespace: str) -> Iterator[str]:
-    """Where the test's Websites are; the operator runs, under a name of its own."""
+    """Run the operator as its own user, and yield the API path of the Websites in the test's namespace."""
     cluster.install_crds(HERE / "crd.yaml")
     kubeconfig = cluster.kubeconfig_of("website-operator", ("system:masters",))
     operator = subprocess.Popen(
@@ -38,7 +38,7 @@ def websites(cluster: ControlPlane, namespace: str) -> Iterator[str]:
     operator.wait(30)
 
 
-def test_a_website_says_when_its_pods_are_available(cluster: ControlPlane, websites: str) -> None:
+def test_website_status_reports_available_pods(cluster: ControlPlane, websites: str) -> None:
     spec = {"image": "nginx", "replicas": 2}
     cluster.client.create(websites, {**KIND, "metadata": {"name": "shop"}, "spec": spec})
 
@@ -48,17 +48,17 @@ def test_a_website_says_when_its_pods_are_available(cluster: ControlPlane, websi
     )
 
 
-def test_a_lost_answer_does_not_stop_a_website(
-    cluster: ControlPlane, websites: str, faults: FaultInjection, write_log: WrittenSince
+def test_lost_create_response_results_in_exactly_one_deployment(
+    cluster: ControlPlane, websites: str, faults: FaultInjection, write_log: WriteLogView
 ) -> None:
-    """The Deployment is made, but the operator does not hear of it: it must find it the next time."""
-    lost = faults.add(Fault(kind="drop-reply", verb="create", resource="deployments", count=1))
+    """The Deployment is created but the response is lost, so the operator's retry must find the existing object."""
+    fault = faults.add(Fault(kind="drop-reply", verb="create", resource="deployments", count=1))
 
     cluster.client.create(websites, {**KIND, "metadata": {"name": "shop"}, "spec": {"image": "nginx"}})
 
     cluster.eventually(
         lambda: cluster.client.get(f"{websites}/shop").get("status", {}).get("available") == 1, "the pod is available"
     )
-    assert lost.hits == 1
-    made = write_log.select("create", "deployments")
-    assert [(write.user, write.name) for write in made] == [("website-operator", "shop")]
+    assert fault.hits == 1
+    creates = write_log.select("create", "deployments")
+    assert [(write.user, write.name) for write in creates] == [("website-operator", "shop")]

@@ -1,9 +1,9 @@
-"""An operator on kopf: each Website gets a Deployment, and says how many of its pods are available.
+"""An example kopf operator that creates a Deployment for each Website and reports its available pods.
 
     kubectl apply -f crd.yaml
     kopf run websites.py --all-namespaces
 
-`test_websites.py` beside this file shows how to test it.
+See `test_websites.py` for how to test it.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import Any
 import kopf
 from kubernetes.client import ApiException, AppsV1Api, CustomObjectsApi
 
-WEBSITE = "example.dev/website"
+WEBSITE_LABEL = "example.dev/website"
 
 
 @kopf.on.create("websites.example.dev", backoff=1)
 @kopf.on.update("websites.example.dev", field="spec", backoff=1)
 def publish(name: str, namespace: Any, spec: kopf.Spec, **_: Any) -> None:
-    """Bring the Deployment to what the Website says. A handler that fails is called again: it may have half worked."""
-    labels = {WEBSITE: name}
+    """Create or update the Website's Deployment. This must be idempotent, because kopf retries failed handlers."""
+    labels = {WEBSITE_LABEL: name}
     deployment: Any = {
         "metadata": {"name": name, "labels": labels},
         "spec": {
@@ -42,9 +42,9 @@ def publish(name: str, namespace: Any, spec: kopf.Spec, **_: Any) -> None:
         apps.patch_namespaced_deployment(name, namespace, deployment)
 
 
-@kopf.on.event("apps", "v1", "deployments", labels={WEBSITE: kopf.PRESENT})
-def report(type: str, name: str, namespace: Any, status: kopf.Status, **_: Any) -> None:  # noqa: A002 - kopf's
-    """Tell in the Website how many of its pods are available."""
+@kopf.on.event("apps", "v1", "deployments", labels={WEBSITE_LABEL: kopf.PRESENT})
+def report(type: str, name: str, namespace: Any, status: kopf.Status, **_: Any) -> None:  # noqa: A002 - set by kopf
+    """Copy the Deployment's number of available pods to the Website's status."""
     if type != "DELETED":
         patch = {"status": {"available": status.get("availableReplicas") or 0}}
         CustomObjectsApi().patch_namespaced_custom_object_status(

@@ -1,11 +1,11 @@
-"""An operator in one file, on the runtime alone: it keeps copies of a ConfigMap in other namespaces.
+"""An example operator that copies a ConfigMap to other namespaces. It uses only the `runtime` package.
 
     kubectl apply -f examples/mirror/crd.yaml
     python examples/mirror/mirror.py
 
-A `Mirror` names a ConfigMap of its namespace and the namespaces that get a copy. A copy follows its source, comes back
-when it is deleted, and goes with the mirror: copies in other namespaces cannot have an owner, so a finalizer does what
-garbage collection would.
+A `Mirror` names a ConfigMap in its own namespace and a list of target namespaces. Copies are updated with the source,
+re-created if deleted, and removed with the Mirror. Owner references cannot cross namespaces, so a finalizer does the
+cleanup instead of the garbage collector.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import Field
 
-from homelab_api.conditions import condition, merge_conditions
+from homelab_api.conditions import merge_conditions, new_condition
 from homelab_api.meta import Condition, Conditions, JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_autoscaler.runtime import (
     ApplyPatch,
@@ -41,7 +41,7 @@ BY_MIRROR = "mirror"
 
 
 class ConfigMap(KubeObject):
-    """corev1 ConfigMap, as much of it as is mirrored."""
+    """A core/v1 ConfigMap, reduced to the fields that are copied."""
 
     resource = ResourceInfo("", "v1", "ConfigMap", "configmaps")
 
@@ -49,21 +49,21 @@ class ConfigMap(KubeObject):
 
 
 class MirrorSpec(KubeModel):
-    """What is copied to where."""
+    """The source ConfigMap and the target namespaces."""
 
     source: str
     targets: list[str]
 
 
 class MirrorStatus(KubeModel):
-    """What was reached."""
+    """The observed state of a Mirror."""
 
     copies: int = 0
     conditions: Conditions = Field(default_factory=list)
 
 
 class Mirror(KubeObject):
-    """A ConfigMap and the namespaces that get a copy of it."""
+    """A custom resource that requests copies of a ConfigMap in other namespaces."""
 
     resource = ResourceInfo("example.dev", "v1", "Mirror", "mirrors")
 
@@ -72,48 +72,58 @@ class Mirror(KubeObject):
 
 
 class MirrorReconciler:
-    """One pass: look at the mirror, its source and its copies as they are now, and make the copies right."""
+    """Keeps the copies of each Mirror in sync with its source."""
 
     def __init__(self, manager: Manager) -> None:
         self._client = manager.client
         self._clock = manager.clock
         self._recorder = manager.recorder
-        self._mirrors = manager.cache.informer(Mirror, indexers={BY_SOURCE: source_of}).lister
-        self._config_maps = manager.cache.informer(ConfigMap, indexers={BY_MIRROR: mirror_of}).lister
+        self._mirrors = manager.cache.informer(Mirror, indexers={BY_SOURCE: source_keys}).lister
+        self._config_maps = manager.cache.informer(ConfigMap, indexers={BY_MIRROR: owning_mirror_keys}).lister
 
     def reconcile(self, request: Request) -> Result:
-        """See Reconciler. Nothing is remembered between passes: after a crash the next pass goes on from here."""
+        """Reconcile one Mirror. No state is kept between calls, so a crash at any point is safe."""
         mirror = self._mirrors.get(request.name, request.namespace)
         if mirror is None:
             return Result()
-        copies = self._config_maps.by_index(BY_MIRROR, index_value(mirror))
-        if mirror.marked:
+        copies = self._config_maps.by_index(BY_MIRROR, mirror_key(mirror))
+        if mirror.deleting:
             self._delete(copies)
             self._set_finalizers(mirror, [name for name in mirror.metadata.finalizers if name != FINALIZER])
             return Result()
-        if FINALIZER not in mirror.metadata.finalizers:  # before the first copy, so that none can be left behind
+        # Add the finalizer before creating a copy, so that no copy can be orphaned.
+        if FINALIZER not in mirror.metadata.finalizers:
             mirror = self._set_finalizers(mirror, [*mirror.metadata.finalizers, FINALIZER])
         generation = mirror.metadata.generation
         source = self._config_maps.get(mirror.spec.source, mirror.namespace)
         if source is None:
             message = f'no ConfigMap "{mirror.spec.source}" in this namespace'
-            self._report(mirror, len(copies), condition("Ready", False, "SourceMissing", message, generation))
+            self._update_status(
+                mirror, len(copies), new_condition("Ready", False, "SourceMissing", message, generation)
+            )
             return Result()
-        wanted = [namespace for namespace in mirror.spec.targets if namespace != mirror.namespace]
-        self._delete(copy for copy in copies if copy.namespace not in wanted or copy.name != source.name)
-        done = [namespace for namespace in wanted if self._copy(mirror, source, namespace)]
-        missing = [namespace for namespace in wanted if namespace not in done]
+        targets = [namespace for namespace in mirror.spec.targets if namespace != mirror.namespace]
+        self._delete(copy for copy in copies if copy.namespace not in targets or copy.name != source.name)
+        copied = [namespace for namespace in targets if self._ensure_copy(mirror, source, namespace)]
+        missing = [namespace for namespace in targets if namespace not in copied]
         if missing:
             message = f"no such namespace: {', '.join(missing)}"
-            self._report(mirror, len(done), condition("Ready", False, "NamespaceMissing", message, generation))
-            return Result(requeue_after=30)  # namespaces are not watched: look again
-        message = f"{len(done)} copies are up to date"
-        self._report(mirror, len(done), condition("Ready", True, "Copied", message, generation))
+            self._update_status(
+                mirror, len(copied), new_condition("Ready", False, "NamespaceMissing", message, generation)
+            )
+            return Result(requeue_after=30)  # Namespaces are not watched, so poll for them.
+        message = f"{len(copied)} copies are up to date"
+        self._update_status(mirror, len(copied), new_condition("Ready", True, "Copied", message, generation))
         return Result()
 
-    def _copy(self, mirror: Mirror, source: ConfigMap, namespace: str) -> bool:
-        held = self._config_maps.get(source.name, namespace)
-        if held is not None and held.data == source.data and mirror_of(held) == [index_value(mirror)]:
+    def _ensure_copy(self, mirror: Mirror, source: ConfigMap, namespace: str) -> bool:
+        """Create or update one copy. Return False if the namespace does not exist."""
+        existing = self._config_maps.get(source.name, namespace)
+        if (
+            existing is not None
+            and existing.data == source.data
+            and owning_mirror_keys(existing) == [mirror_key(mirror)]
+        ):
             return True
         body: JsonObject = {
             "apiVersion": "v1",
@@ -122,7 +132,7 @@ class MirrorReconciler:
                 "name": source.name,
                 "namespace": namespace,
                 "labels": {MIRROR_LABEL: "copy"},
-                "annotations": {MIRROR_LABEL: index_value(mirror)},
+                "annotations": {MIRROR_LABEL: mirror_key(mirror)},
             },
             "data": source.data,
         }
@@ -139,48 +149,48 @@ class MirrorReconciler:
                 self._client.delete(ConfigMap, copy.name, copy.namespace, uid=copy.uid)
 
     def _set_finalizers(self, mirror: Mirror, finalizers: list[str]) -> Mirror:
-        # The version makes the server refuse the list if somebody else changed it meanwhile; the pass is repeated then.
+        # With the resourceVersion, a concurrent change causes a conflict and the reconcile is retried.
         metadata = {"finalizers": finalizers, "resourceVersion": mirror.metadata.resource_version}
         return self._client.patch(Mirror, mirror.name, mirror.namespace, MergePatch({"metadata": metadata}))
 
-    def _report(self, mirror: Mirror, copies: int, ready: Condition) -> None:
+    def _update_status(self, mirror: Mirror, copies: int, ready: Condition) -> None:
         conditions = merge_conditions(mirror.status.conditions, [ready], self._clock.now())
         status = {"copies": copies, "conditions": [entry.to_json() for entry in conditions]}
-        self._client.patch_status(mirror, status)  # nothing is sent when this is what it says already
+        self._client.patch_status(mirror, status)  # No request is sent if the status is unchanged.
 
 
-def index_value(mirror: Mirror) -> str:
-    """How a copy names its mirror."""
+def mirror_key(mirror: Mirror) -> str:
+    """Return the `namespace/name` key that a copy uses to refer to its Mirror."""
     return f"{mirror.namespace}/{mirror.name}"
 
 
-def mirror_of(config_map: ConfigMap) -> list[str]:
-    """The mirror that a copy belongs to."""
+def owning_mirror_keys(config_map: ConfigMap) -> list[str]:
+    """Index function: return the key of the Mirror that owns a copy, or nothing for other ConfigMaps."""
     value = config_map.metadata.annotations.get(MIRROR_LABEL)
     return [value] if value and MIRROR_LABEL in config_map.metadata.labels else []
 
 
-def source_of(mirror: Mirror) -> list[str]:
-    """The ConfigMap that a mirror copies."""
+def source_keys(mirror: Mirror) -> list[str]:
+    """Index function: return the key of a Mirror's source ConfigMap."""
     return [f"{mirror.namespace}/{mirror.spec.source}"]
 
 
 def build(options: ManagerOptions) -> Manager:
-    """The manager of the operator: what runs, and what wakes it."""
+    """Create the manager and register the controller and its watches."""
     manager = Manager(options)
     reconciler = MirrorReconciler(manager)
     mirrors = manager.cache.lister(Mirror)
 
-    def wakes(config_map: ConfigMap) -> Iterable[Request]:
-        """A copy wakes its mirror; a source wakes all mirrors that copy it."""
-        for owner in mirror_of(config_map):
+    def requests_for_config_map(config_map: ConfigMap) -> Iterable[Request]:
+        """Map a copy to its Mirror, and a source to all Mirrors that copy it."""
+        for owner in owning_mirror_keys(config_map):
             yield Request(*owner.split("/", 1))
         for mirror in mirrors.by_index(BY_SOURCE, f"{config_map.namespace}/{config_map.name}"):
             yield Request(mirror.namespace, mirror.name)
 
-    ControllerBuilder(manager, "mirror").for_(Mirror).watches(ConfigMap, wakes).with_options(workers=2).complete(
-        reconciler
-    )
+    ControllerBuilder(manager, "mirror").for_(Mirror).watches(ConfigMap, requests_for_config_map).with_options(
+        workers=2
+    ).complete(reconciler)
     return manager
 
 

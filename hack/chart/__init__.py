@@ -1,1 +1,5 @@
-"""The parts of generate_chart.py: `sources` reads config/, `places` puts `values` in, the others write text."""
+"""Helper modules for generate_chart.py.
+
+`sources` reads config/, `values` defines the chart's values, and `substitutions` inserts them into the manifests.
+`template` and `value_files` render the output.
+"""

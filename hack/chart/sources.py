@@ -1,4 +1,4 @@
-"""What kustomize makes of config/, with what each option changes in it under that option's condition."""
+"""Builds config/ with Kustomize, and wraps each component's changes in the condition that enables it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from chart.template import Within
+from chart.template import InAction
 
 ROOT = Path(__file__).resolve().parents[2]
 CONFIG = ROOT / "config"
@@ -28,65 +28,76 @@ COMPONENTS = {
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "prometheus": ".Values.serviceMonitor.enabled",
 }
-"""Folder to the value that switches it on."""
-_OTHERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed"}
-"""Read by name below, but for two: a chart cannot bring objects of its own kinds, and has the value `resources`."""
+"""The Helm value that enables each folder."""
+_OTHER_FOLDERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed"}
+"""Folders that `read_config` handles explicitly, and two that the chart omits.
 
-Objects = dict[tuple[str, str, str], dict[str, Any]]
+A chart cannot install `samples` together with their CRDs, and the `resources` value replaces `components/guaranteed`.
+"""
+
+ObjectsByKey = dict[tuple[str, str, str], dict[str, Any]]
 
 
 @dataclass
 class Manifest:
-    """An object: the file that it goes to, its kind and name in config/, and the actions that it stands in."""
+    """A Kubernetes object of the chart.
+
+    Attributes:
+        part: The name of the template file to write it to.
+        kind: Its kind.
+        name: Its name in config/.
+        body: The object, which may contain template nodes.
+        actions: The template actions that enclose it, outermost first.
+    """
 
     part: str
     kind: str
     name: str
     body: dict[str, Any]
-    within: list[str] = field(default_factory=list)
+    actions: list[str] = field(default_factory=list)
 
 
 def read_config() -> list[Manifest]:
-    """Every object that config/ can install.
+    """Return every object that config/ can install.
 
     Raises:
-        SystemExit: it has a folder that nothing here names.
+        SystemExit: config/ contains a folder that this module does not list.
     """
-    parts = [Path(entry).name for entry in _load(CONFIG / "default" / "kustomization.yaml")["resources"]]
+    parts = [Path(entry).name for entry in _load_yaml(CONFIG / "default" / "kustomization.yaml")["resources"]]
     folders = {path.parent.relative_to(CONFIG).as_posix() for path in CONFIG.rglob("kustomization.yaml")}
-    if lacking := sorted(folders - {*parts, *COMPONENTS, *_OTHERS}):
-        raise SystemExit(f"the chart lacks {', '.join(lacking)} of config/: see COMPONENTS in hack/chart/sources.py")
-    found: dict[tuple[str, str, str], Manifest] = {}
+    if unlisted := sorted(folders - {*parts, *COMPONENTS, *_OTHER_FOLDERS}):
+        raise SystemExit(f"the chart lacks {', '.join(unlisted)} of config/: see COMPONENTS in hack/chart/sources.py")
+    manifests: dict[tuple[str, str, str], Manifest] = {}
 
-    def add(part: str, before: Objects, after: Objects, *within: str) -> None:
+    def add(part: str, before: ObjectsByKey, after: ObjectsByKey, *actions: str) -> None:
         for key, body in after.items():
             if key in before:
-                found[key].body = _merged(found[key].body, before[key], body, within[-1])
+                manifests[key].body = _merge_conditional(manifests[key].body, before[key], body, actions[-1])
             else:
-                found[key] = Manifest(part, key[0], key[2], body, list(within))
+                manifests[key] = Manifest(part, key[0], key[2], body, list(actions))
 
     for part in parts:
-        add(part, {}, _built([part]))
-    parts.remove("crd")  # Most of the text, and no component changes it.
-    base = _built(parts)
+        add(part, {}, _kustomize_build([part]))
+    parts.remove("crd")  # The CRDs are by far the largest part and no component changes them, so build them only once.
+    base = _kustomize_build(parts)
     for folder, value in COMPONENTS.items():
-        add(Path(folder).name, base, _built(parts, folder), f"if {value}")
-    agent, enabled = _built(["agent"]), "if .Values.agent.enabled"
+        add(Path(folder).name, base, _kustomize_build(parts, folder), f"if {value}")
+    agent, enabled = _kustomize_build(["agent"]), "if .Values.agent.enabled"
     add("agent", {}, agent, enabled)
-    add("agent", agent, _built(["agent-older-kernels"]), enabled, "if .Values.agent.olderKernels")
-    further = [
+    add("agent", agent, _kustomize_build(["agent-older-kernels"]), enabled, "if .Values.agent.olderKernels")
+    extra_pool_manifests = [
         Manifest("further-pools", kind, name, body, ["range $pools := .Values.allNamespaces.prepare", "with $"])
-        for (kind, _, name), body in _built(["pool"]).items()
+        for (kind, _, name), body in _kustomize_build(["pool"]).items()
         if not kind.startswith("Role")
     ]
-    return [*found.values(), *further]
+    return [*manifests.values(), *extra_pool_manifests]
 
 
-def _load(path: Path) -> Any:
+def _load_yaml(path: Path) -> Any:
     return yaml.safe_load(path.read_text(encoding="utf-8"))
 
 
-def _built(resources: list[str], *components: str) -> Objects:
+def _kustomize_build(resources: list[str], *components: str) -> ObjectsByKey:
     with tempfile.TemporaryDirectory() as folder:
         config = os.path.relpath(CONFIG, Path(folder).resolve())
         overlay = {
@@ -104,16 +115,21 @@ def _built(resources: list[str], *components: str) -> Objects:
     }
 
 
-def _merged(so_far: Any, before: Any, after: Any, action: str) -> Any:
-    """`so_far`, which is `before` with the choices of other options, with the choice of `after` as well."""
+def _merge_conditional(merged: Any, before: Any, after: Any, action: str) -> Any:
+    """Return `merged` with the difference between `before` and `after` added under the condition `action`.
+
+    `merged` is `before` plus the conditional changes of the components processed so far.
+    """
     if before == after:
-        return so_far
-    if isinstance(so_far, dict) and before.keys() <= after.keys():
-        return so_far | {
-            key: _merged(so_far[key], before[key], value, action) if key in before else Within(action, value)
+        return merged
+    if isinstance(merged, dict) and before.keys() <= after.keys():
+        return merged | {
+            key: _merge_conditional(merged[key], before[key], value, action)
+            if key in before
+            else InAction(action, value)
             for key, value in after.items()
         }
-    if isinstance(so_far, list) and len(before) <= len(after):
-        known = [_merged(*three, action) for three in zip(so_far, before, after, strict=False)]
-        return [*known, *so_far[len(before) :], *(Within(action, value) for value in after[len(before) :])]
-    return Within(action, after, so_far)
+    if isinstance(merged, list) and len(before) <= len(after):
+        common = [_merge_conditional(*versions, action) for versions in zip(merged, before, after, strict=False)]
+        return [*common, *merged[len(before) :], *(InAction(action, value) for value in after[len(before) :])]
+    return InAction(action, after, merged)

@@ -1,4 +1,4 @@
-"""The values as the three files that tell of them: defaults, schema, and a page."""
+"""Renders the chart's values as values.yaml, values.schema.json and README.md."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ import yaml
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from chart.values import Value
+    from chart.values import ChartValue
 
-_TYPES = {bool: "boolean", int: "integer", str: "string", list: "array", dict: "object"}
-_PAGE = """# homelab-autoscaler
+_JSON_TYPES = {bool: "boolean", int: "integer", str: "string", list: "array", dict: "object"}
+_README_HEADER = """# homelab-autoscaler
 
 Powers physical machines on and off for Cluster Autoscaler. [Install, upgrade, uninstall](../../docs/chart.md).
 
@@ -23,14 +23,14 @@ Powers physical machines on and off for Cluster Autoscaler. [Install, upgrade, u
 """
 
 
-def values_yaml(values: Sequence[Value]) -> str:
-    """values.yaml."""
-    return "".join(_commented(_tree(values), ""))
+def values_yaml(values: Sequence[ChartValue]) -> str:
+    """Return the content of values.yaml."""
+    return "".join(_commented_yaml(_nest_by_path(values), ""))
 
 
-def values_schema(values: Sequence[Value]) -> dict[str, Any]:
-    """values.schema.json: a key that is not known is refused."""
-    schema = _schema(_tree(values))
+def values_schema(values: Sequence[ChartValue]) -> dict[str, Any]:
+    """Return the content of values.schema.json. The schema rejects unknown keys."""
+    schema = _schema(_nest_by_path(values))
     schema["properties"] |= {
         "global": {"type": "object", "description": "What Helm passes to every dependency; not read."},
         "enabled": {"type": "boolean", "description": "For the condition of a chart that depends on this; not read."},
@@ -38,42 +38,42 @@ def values_schema(values: Sequence[Value]) -> dict[str, Any]:
     return {"$schema": "http://json-schema.org/draft-07/schema#", **schema}
 
 
-def values_page(values: Sequence[Value]) -> str:
-    """README.md."""
+def values_readme(values: Sequence[ChartValue]) -> str:
+    """Return the content of README.md."""
     rows = []
     for value in values:
         default = json.dumps(value.default)
-        shown = f"`{default}`" if len(default) < 50 else "in `values.yaml`"
-        rows.append(f"| `{value.path}` | {shown} | {value.meaning} |\n")
-    return _PAGE + "".join(rows)
+        default_cell = f"`{default}`" if len(default) < 50 else "in `values.yaml`"
+        rows.append(f"| `{value.path}` | {default_cell} | {value.description} |\n")
+    return _README_HEADER + "".join(rows)
 
 
-def _tree(values: Sequence[Value]) -> dict[str, Any]:
+def _nest_by_path(values: Sequence[ChartValue]) -> dict[str, Any]:
     tree: dict[str, Any] = {}
     for value in values:
         *steps, last = value.path.split(".")
-        holder = tree
+        parent = tree
         for step in steps:
-            holder = holder.setdefault(step, {})
-        holder[last] = value
+            parent = parent.setdefault(step, {})
+        parent[last] = value
     return tree
 
 
-def _commented(tree: dict[str, Any], indent: str) -> Iterator[str]:
+def _commented_yaml(tree: dict[str, Any], indent: str) -> Iterator[str]:
     for key, node in tree.items():
         if not indent:
             yield "\n"
         if isinstance(node, dict):
             yield f"{indent}{key}:\n"
-            yield from _commented(node, indent + "  ")
+            yield from _commented_yaml(node, indent + "  ")
         else:
-            yield textwrap.indent(f"# {node.meaning}\n{yaml.safe_dump({key: node.default})}", indent)
+            yield textwrap.indent(f"# {node.description}\n{yaml.safe_dump({key: node.default})}", indent)
 
 
-def _schema(node: dict[str, Any] | Value) -> dict[str, Any]:
+def _schema(node: dict[str, Any] | ChartValue) -> dict[str, Any]:
     if not isinstance(node, dict):
-        return {"description": node.meaning, "type": _TYPES[type(node.default)], **node.schema}
-    # A null takes a key away. Of a map or list that means "none"; other values cannot be done without.
+        return {"description": node.description, "type": _JSON_TYPES[type(node.default)], **node.schema}
+    # Helm removes a key that is set to null. For a map or list that means "empty", but all other values are required.
     required = [
         key
         for key, part in node.items()

@@ -1,4 +1,4 @@
-"""Build the image with Docker, Podman or Buildah, whichever works here. Needs nothing but Python and its pip."""
+"""Build the container image with Docker, Podman or Buildah. Requires only Python and pip."""
 
 from __future__ import annotations
 
@@ -14,82 +14,86 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 ENGINES = ("docker", "podman", "buildah")
 EPOCH = 0
-"""The time of every file. That of the commit would make all layers new with each commit."""
+"""The timestamp of every file in the image. Using the commit time would change all layers with each commit."""
 PIP_FILES = ("cert", "client-cert")
 PIP_ADDRESSES = ("index-url", "extra-index-url", "find-links")
 PIP_VALUES = ("trusted-host", "proxy", "timeout", "default-timeout", "retries")
 
 
 def working_engine() -> str:
-    """The first that answers: Docker's client is often there without its daemon."""
+    """Return the first engine that works. The Docker client is often installed without a running daemon."""
     for engine in ENGINES:
-        if _said(engine, "info"):
+        if _output_or_empty(engine, "info"):
             return engine
     sys.exit(f"none of {', '.join(ENGINES)} works here: start Docker, or install buildah, which needs no daemon")
 
 
 def pip_secrets(folder: Path) -> dict[str, Path]:
-    """How pip reaches packages from this computer, as the Dockerfile's secrets; one is written into `folder`.
+    """Return this computer's pip configuration as build secrets, by ID. The pip.conf is written to `folder`.
 
-    Folders of this computer are left out: the build does not see them.
+    Local package directories are left out, because the build cannot access them.
     """
-    listed = dict(line.split("=", 1) for line in _said(sys.executable, "-m", "pip", "config", "list").splitlines())
+    pip_config = dict(
+        line.split("=", 1) for line in _output_or_empty(sys.executable, "-m", "pip", "config", "list").splitlines()
+    )
     settings = {
-        name: ast.literal_eval(listed[f"{section}.{name}"])
-        for section in ("global", "install", ":env:")  # the later one wins, as in pip
+        name: ast.literal_eval(pip_config[f"{section}.{name}"])
+        for section in ("global", "install", ":env:")  # Later sections take precedence, as in pip.
         for name in (*PIP_FILES, *PIP_ADDRESSES, *PIP_VALUES)
-        if f"{section}.{name}" in listed
+        if f"{section}.{name}" in pip_config
     }
     secrets, lines = {"pip.conf": folder / "pip.conf"}, ["[global]"]
     for name, value in settings.items():
-        words = value.split()
-        if name in PIP_FILES and words:
-            secrets[name], words = Path(value).expanduser(), [f"/run/secrets/{name}"]
+        values = value.split()
+        if name in PIP_FILES and values:
+            secrets[name], values = Path(value).expanduser(), [f"/run/secrets/{name}"]
         elif name in PIP_ADDRESSES:
-            words = [word for word in words if word.startswith(("http://", "https://"))]
-        if words:
-            lines.append(f"{name} = {' '.join(words)}")
+            values = [item for item in values if item.startswith(("http://", "https://"))]
+        if values:
+            lines.append(f"{name} = {' '.join(values)}")
     secrets["pip.conf"].write_text("\n".join(lines) + "\n", encoding="utf-8")
     return secrets
 
 
-def origin() -> dict[str, str]:
-    """What the labels say of this tree; outside Git, the version alone."""
+def label_arguments() -> dict[str, str]:
+    """Return the build arguments for the image labels. Outside a Git checkout, only the version is set."""
     return {
         "VERSION": tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"],
-        "REVISION": _said("git", "describe", "--always", "--abbrev=40", "--dirty", "--exclude=*"),
-        "CREATED": _said("git", "log", "-1", "--format=%cI"),
+        "REVISION": _output_or_empty("git", "describe", "--always", "--abbrev=40", "--dirty", "--exclude=*"),
+        "CREATED": _output_or_empty("git", "log", "-1", "--format=%cI"),
     }
 
 
 def build(engine: str, image: str, flags: list[str]) -> None:
-    """Leaves the image in the engine's store."""
+    """Build the image into the engine's local store."""
     if engine == "docker":
-        own = ["--load", f"--build-arg=SOURCE_DATE_EPOCH={EPOCH}"]
+        engine_flags = ["--load", f"--build-arg=SOURCE_DATE_EPOCH={EPOCH}"]
     else:
-        own = ["--layers", f"--timestamp={EPOCH}"]
-    labels = [f"--build-arg={name}={value}" for name, value in origin().items()]
+        engine_flags = ["--layers", f"--timestamp={EPOCH}"]
+    labels = [f"--build-arg={name}={value}" for name, value in label_arguments().items()]
     with tempfile.TemporaryDirectory() as folder:
         secrets = [f"--secret=id={name},src={path}" for name, path in pip_secrets(Path(folder)).items()]
-        _run(engine, "build", f"--tag={image}", *own, *labels, *secrets, *flags, str(ROOT))
+        _run(engine, "build", f"--tag={image}", *engine_flags, *labels, *secrets, *flags, str(ROOT))
 
 
 def save(engine: str, image: str, archive: Path) -> None:
-    """Writes the tarball that kind, k3s and containerd load."""
+    """Export the image as a tarball that kind, k3s and containerd can load."""
     archive.parent.mkdir(parents=True, exist_ok=True)
     archive.unlink(missing_ok=True)
     if engine == "docker":
         _run(engine, "save", f"--output={archive}", image)
-    else:  # Named once more: in their store a short name has `localhost/` before it, which no kubelet would look for.
+    else:
+        # Repeat the name in the destination. Podman and Buildah prefix short names with `localhost/`, and the kubelet
+        # would not find that name.
         _run(engine, "push", "--quiet", image, f"docker-archive:{archive}:{image}")
 
 
-def _said(*command: str) -> str:
-    """Its output; "" if it is not there or fails."""
+def _output_or_empty(*command: str) -> str:
+    """Return the output of a command, or "" if it is not installed or fails."""
     if not shutil.which(command[0]):
         return ""
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    return "" if done.returncode else done.stdout.strip()
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    return "" if result.returncode else result.stdout.strip()
 
 
 def _run(*command: str) -> None:
@@ -100,21 +104,21 @@ def _run(*command: str) -> None:
 
 
 def main() -> None:
-    """Build, and save if asked to."""
+    """Build the image, and export it if --archive is given."""
     parser = argparse.ArgumentParser(description=__doc__, epilog="Other flags go to the engine.", allow_abbrev=False)
     parser.add_argument("image", help="NAME:TAG")
     parser.add_argument("--engine", choices=ENGINES)
     parser.add_argument("--platform", help="as linux/arm64; this computer's by default")
     parser.add_argument("--archive", type=Path, help="also write the image into this tarball")
-    asked, flags = parser.parse_known_args()
-    if asked.platform:
-        if "," in asked.platform:
-            parser.error(f"PLATFORM {asked.platform} names several: build each and join them, see docs/image.md")
-        flags.append(f"--platform={asked.platform}")
-    engine = asked.engine or working_engine()
-    build(engine, asked.image, flags)
-    if asked.archive:
-        save(engine, asked.image, asked.archive)
+    options, flags = parser.parse_known_args()
+    if options.platform:
+        if "," in options.platform:
+            parser.error(f"PLATFORM {options.platform} names several: build each and join them, see docs/image.md")
+        flags.append(f"--platform={options.platform}")
+    engine = options.engine or working_engine()
+    build(engine, options.image, flags)
+    if options.archive:
+        save(engine, options.image, options.archive)
 
 
 if __name__ == "__main__":

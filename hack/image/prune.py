@@ -1,10 +1,11 @@
-"""Take out of the Python that runs this what the image does not need, and compile the rest. A step of the Dockerfile.
+"""Delete unneeded files from the running Python installation and compile the rest. Used by the Dockerfile.
 
-Usage: prune.py libraries    in a virtual environment made of requirements/runtime.lock
-       prune.py system       in the base image, and nowhere else
+Usage:
+    prune.py libraries    in a virtual environment created from requirements/runtime.lock
+    prune.py system       only in the base image
 
-Files are deleted and none is edited, so a library is upgraded as ever. What is named here and gone there fails the
-build; what is needed after all fails `make test-runtime`.
+Files are deleted but never edited, so libraries can be upgraded as usual. The build fails if a listed library or
+pattern no longer exists. `make test-runtime` fails if a deleted file is needed.
 """
 
 from __future__ import annotations
@@ -20,29 +21,30 @@ from pathlib import Path
 
 UNUSED_DISTRIBUTIONS = ("aiohttp-retry",)  # Only `kubernetes.aio` needs it.
 UNUSED_FILES = (
-    # Of `kubernetes` we use the login and the connection. It loads its generated calls and models only on demand.
+    # The operator uses only authentication and transport from `kubernetes`, which imports its generated APIs and models
+    # lazily.
     "kubernetes/aio",
     "kubernetes/client/api/[!_]*.py",
     "kubernetes/client/models/[!_]*.py",
     "**/*.pyi",
 )
 INSTALLERS = {"pip", "setuptools", "wheel"}
-UNUSED_STANDARD = ("ensurepip", "idlelib", "lib2to3", "pydoc_data", "test", "tkinter", "turtledemo")
-"""`ensurepip` holds pip and setuptools once more. Which of these a base has depends on who made it."""
+UNUSED_STDLIB = ("ensurepip", "idlelib", "lib2to3", "pydoc_data", "test", "tkinter", "turtledemo")
+"""`ensurepip` bundles copies of pip and setuptools. Not every base image contains all of these packages."""
 SELDOM_LOADED = re.compile(r"/(pygments/lexers/(?!__init__|_mapping)|pydantic/v1/)")
-"""Kept, but not worth their bytecode."""
+"""Files that are kept but not compiled, because they are rarely imported."""
 
 
 def prune_libraries() -> None:
-    """The virtual environment."""
+    """Prune and compile the virtual environment."""
     packages = Path(sysconfig.get_path("purelib"))
     for name in UNUSED_DISTRIBUTIONS:
         _uninstall(importlib.metadata.distribution(name))
     for pattern in UNUSED_FILES:
-        found = list(packages.glob(pattern))
-        if not found:
+        matches = list(packages.glob(pattern))
+        if not matches:
             sys.exit(f"{pattern} matches nothing in {packages}: correct UNUSED_FILES in hack/image/prune.py")
-        for path in found:
+        for path in matches:
             _delete(path)
     for script in Path(sysconfig.get_path("scripts")).iterdir():
         if not script.name.startswith("python"):
@@ -51,22 +53,25 @@ def prune_libraries() -> None:
 
 
 def prune_system() -> None:
-    """The base's own Python. The usual bases come without bytecode, which a read-only pod would make at every start."""
+    """Prune and compile the base image's Python.
+
+    Common base images ship without bytecode, so a pod with a read-only filesystem would recompile it on every start.
+    """
     for distribution in list(importlib.metadata.distributions()):
         if distribution.name in INSTALLERS:
             _uninstall(distribution)
     for link in Path(sysconfig.get_path("scripts")).glob("pip*"):
         _delete(link)
-    standard = Path(sysconfig.get_path("stdlib"))
-    for name in UNUSED_STANDARD:
-        _delete(standard / name)
-    _compile(standard)
+    stdlib = Path(sysconfig.get_path("stdlib"))
+    for name in UNUSED_STDLIB:
+        _delete(stdlib / name)
+    _compile(stdlib)
 
 
 def _uninstall(distribution: importlib.metadata.Distribution) -> None:
     if not distribution.files:
         sys.exit(f"{distribution.name} does not list its files: take a base in which pip has installed it")
-    # Whole folders, with bytecode that no list knows: an empty one could still be imported.
+    # Delete whole directories, including unlisted bytecode. A leftover directory could still be imported.
     for entry in {file if file.parts[0] == ".." else file.parts[0] for file in distribution.files}:
         _delete(Path(distribution.locate_file(entry)))
 
@@ -81,7 +86,7 @@ def _delete(path: Path) -> None:
 def _compile(folder: Path) -> None:
     for cache in list(folder.rglob("__pycache__")):
         _delete(cache)
-    # Marked with the source's hash, not its time: the same in every build, and valid whatever time a builder sets.
+    # Hash-based bytecode is reproducible and stays valid when the builder changes file timestamps.
     mode = py_compile.PycInvalidationMode.UNCHECKED_HASH
     if not compileall.compile_dir(folder, quiet=1, rx=SELDOM_LOADED, invalidation_mode=mode):
         sys.exit(f"{folder} has sources that this Python cannot compile: see above")
@@ -91,7 +96,8 @@ if __name__ == "__main__":
     match sys.argv[1:]:
         case ["libraries"] if sys.prefix != sys.base_prefix:
             prune_libraries()
-        case ["system"] if Path(__file__).parent == Path("/"):  # where the Dockerfile puts it
+        case ["system"] if Path(__file__).parent == Path("/"):
+            # The Dockerfile copies the script there. This check protects a developer's own Python.
             prune_system()
         case _:
             sys.exit(__doc__)

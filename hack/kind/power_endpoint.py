@@ -1,6 +1,7 @@
-"""A power endpoint (docs/e2e.md) whose machines are containers. Prints its URL when it listens; ends with SIGTERM.
+"""A power endpoint that treats containers as machines (see docs/e2e.md).
 
-Whoever reaches it can start and stop the containers that it was given, and no others.
+It prints its URL once it is listening, and exits on SIGTERM. There is no authentication: any client can start and stop
+the containers named on the command line, but no others.
 """
 
 import argparse
@@ -17,71 +18,72 @@ from aiohttp import web
 
 from homelab_simulation.machines.ledger import PowerLedger
 from homelab_simulation.machines.machine import CommandResult
-from homelab_simulation.machines.redfish import RedfishFace
+from homelab_simulation.machines.redfish import RedfishService
 from homelab_simulation.machines.spec import Power
-from kube_sandbox.listening import authority
+from kube_sandbox.net import host_port
 
-# An engine kills after ten seconds unless it is told otherwise: too few for a node's systemd.
+# Engines kill a container after ten seconds by default, which is too short for systemd to shut down a node.
 STOP_SECONDS = 60
 
 
 class Container:
-    """A node of kind as a machine. The engine is asked each time: only it knows the truth."""
+    """A kind node that acts as a machine. Its state is never cached, but read from the container engine."""
 
     def __init__(self, engine: str, name: str, ledger: PowerLedger) -> None:
         self.name = name
         self.mac = b"\x02" + secrets.token_bytes(5)
         self._engine = engine
         self._ledger = ledger
-        self._stop: subprocess.Popen[bytes] | None = None
+        self._stop_process: subprocess.Popen[bytes] | None = None
 
-    def _ask(self, *arguments: str) -> str:
+    def _run_engine(self, *arguments: str) -> str:
         command = [self._engine, *arguments, self.name]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=STOP_SECONDS, check=False)
-        if done.returncode:
-            raise web.HTTPBadGateway(text=f"{' '.join(command)}: {done.stderr.strip()}")
-        return done.stdout.strip()
+        result = subprocess.run(command, capture_output=True, text=True, timeout=STOP_SECONDS, check=False)
+        if result.returncode:
+            raise web.HTTPBadGateway(text=f"{' '.join(command)}: {result.stderr.strip()}")
+        return result.stdout.strip()
 
     @property
     def power(self) -> Power:
-        """Where it is. Raises HTTPBadGateway when the engine does not say."""
-        if self._stop is not None and self._stop.poll() is None:
+        """The current power state. Raises HTTPBadGateway if the engine command fails."""
+        if self._stop_process is not None and self._stop_process.poll() is None:
             return Power.STOPPING
-        return Power.UP if self._ask("inspect", "--format={{.State.Running}}") == "true" else Power.OFF
+        return Power.UP if self._run_engine("inspect", "--format={{.State.Running}}") == "true" else Power.OFF
 
     def command(self, command: str, sender: str) -> CommandResult:
-        """Carry out `on` or `off`; the ledger gets it whatever comes of it."""
+        """Execute `on` or `off`, and record it in the power ledger regardless of the result."""
         result = "refused"
         try:
-            result = self._switch(on=command == "on")
+            result = self._set_power(on=command == "on")
         finally:
             self._ledger.write(self.name, command, sender, result)
         return CommandResult(result, acknowledged=result != "refused")
 
-    def _switch(self, *, on: bool) -> str:
+    def _set_power(self, *, on: bool) -> str:
         match on, self.power:
             case True, Power.OFF:
-                self._ask("start")
+                self._run_engine("start")
             case True, Power.STOPPING:
-                return "refused"  # The engine would say yes to a container that still runs, and stop it all the same.
+                # The engine would accept `start` for a container that is still stopping, and then stop it anyway.
+                return "refused"
             case False, Power.UP:
-                # Not waited for: a driver gives a BMC seconds to answer.
+                # Do not wait for the stop, because drivers expect a BMC to respond within seconds.
                 stop = [self._engine, "stop", "-t", str(STOP_SECONDS), self.name]
-                self._stop = subprocess.Popen(stop, stdout=subprocess.DEVNULL)
+                self._stop_process = subprocess.Popen(stop, stdout=subprocess.DEVNULL)
             case _:
                 return "unchanged"
         return "accepted"
 
-    async def answer_pause(self) -> None:
-        """It answers at once."""
+    async def wait_reply_delay(self) -> None:
+        """Return immediately. Containers have no simulated response delay."""
 
     def cut_power(self) -> None:
-        """Everything in it ends at once."""
+        """Kill the container, which simulates a power loss."""
         if self.power is not Power.OFF:
-            self._ask("kill")
+            self._run_engine("kill")
 
     def to_json(self) -> dict[str, object]:
-        """As served; kind names a node like its container."""
+        """Return the machine's API representation. kind gives a node the name of its container."""
         return {"name": self.name, "node": self.name, "on": self.power is not Power.OFF}
 
 
@@ -99,7 +101,7 @@ class NetworkCards(asyncio.DatagramProtocol):
 
 
 class Endpoint:
-    """Serves containers."""
+    """The HTTP API, including Redfish, for a set of containers."""
 
     def __init__(self, engine: str, names: list[str], wake_on_lan: socket.socket | None) -> None:
         self._wake_on_lan = wake_on_lan
@@ -110,8 +112,8 @@ class Endpoint:
         self.app.router.add_get("/machines/{name}", self._show)
         self.app.router.add_post("/machines/{name}/power", self._power)
         self.app.router.add_post("/machines/{name}/events", self._event)
-        self.app.router.add_get("/ledger", self._entries)
-        RedfishFace(lambda: list(self._machines.values()), self._machine, _body).add_to(self.app)
+        self.app.router.add_get("/ledger", self._show_ledger)
+        RedfishService(lambda: list(self._machines.values()), self._machine, _body).add_to(self.app)
         if wake_on_lan:
             self.app.router.add_get("/machines/{name}/wake-on-lan", self._show_wake_on_lan)
             self.app.cleanup_ctx.append(self._receive_magic_packets)
@@ -143,8 +145,8 @@ class Endpoint:
         machine, body = self._machine(request), await _body(request)
         if body.get("command") not in ("on", "off") or not body.get("sender"):
             raise web.HTTPBadRequest(text=f'{json.dumps(body)}: send {{"command": "on" or "off", "sender": "<who>"}}')
-        answer = machine.command(body["command"], str(body["sender"]))
-        return web.json_response({"result": answer.result}, status=200 if answer.acknowledged else 502)
+        outcome = machine.command(body["command"], str(body["sender"]))
+        return web.json_response({"result": outcome.result}, status=200 if outcome.acknowledged else 502)
 
     async def _event(self, request: web.Request) -> web.Response:
         machine, body = self._machine(request), await _body(request)
@@ -153,7 +155,7 @@ class Endpoint:
         machine.cut_power()
         return web.json_response(machine.to_json())
 
-    async def _entries(self, _request: web.Request) -> web.Response:
+    async def _show_ledger(self, _request: web.Request) -> web.Response:
         return web.Response(text="".join(json.dumps(entry.to_json()) + "\n" for entry in self._ledger.entries()))
 
 
@@ -165,7 +167,7 @@ async def _body(request: web.Request) -> dict:
 
 
 def main() -> None:
-    """Serve."""
+    """Parse the arguments and serve until SIGTERM."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--engine", default="docker", help="program that knows start, stop, kill and inspect")
     parser.add_argument("--address", default="127.0.0.1", help="IPv4 address to listen on")
@@ -181,7 +183,7 @@ def main() -> None:
     if options.wake_on_lan:
         wake_on_lan = socket.socket(type=socket.SOCK_DGRAM)
         wake_on_lan.bind(("", 0))  # A socket that is bound to a unicast address receives no broadcasts.
-    print(f"http://{authority(listener)}", flush=True)
+    print(f"http://{host_port(listener)}", flush=True)
     web.run_app(Endpoint(options.engine, options.machines, wake_on_lan).app, sock=listener, print=None)
 
 

@@ -116,8 +116,8 @@ def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iter
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             url = process.stdout.readline().strip()
-            look = [engine, "exec", CONTROL_PLANE, "curl", "-fsS", "--noproxy", "*", "-m", "30", f"{url}/machines"]
-            if not url or subprocess.call(look, stdout=subprocess.DEVNULL):
+            curl = [engine, "exec", CONTROL_PLANE, "curl", "-fsS", "--noproxy", "*", "-m", "30", f"{url}/machines"]
+            if not url or subprocess.call(curl, stdout=subprocess.DEVNULL):
                 sys.exit(
                     f"e2e: the cluster cannot reach this computer at {url or address}: allow it in the firewall, "
                     "or pass another address of this computer with --address"
@@ -128,10 +128,10 @@ def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iter
 
 
 @contextlib.contextmanager
-def recorded(engine: str, options: argparse.Namespace) -> Iterator[dict[str, str]]:
-    """Yield the facts about this run. Afterwards, print them with the result and write them to result.txt."""
+def record_run(engine: str, options: argparse.Namespace) -> Iterator[dict[str, str]]:
+    """Yield the summary of this run. Afterwards, print it with the result and write it to result.txt."""
     started = time.monotonic() - options.setup_seconds
-    facts = {
+    summary = {
         "Result": "FAILED",
         "Node image": options.node_image or "the default of kind",
         "Autoscaler": options.autoscaler_image or "Cluster Autoscaler",
@@ -140,26 +140,26 @@ def recorded(engine: str, options: argparse.Namespace) -> Iterator[dict[str, str
         "Helm": output_of("helm", "version", "--short"),
     }
     try:
-        yield facts
-        facts["Result"] = "passed"
+        yield summary
+        summary["Result"] = "passed"
     finally:
-        facts["Total time"] = f"{time.monotonic() - started:.0f} s"
-        text = "".join(f"{name}: {value}\n" for name, value in facts.items())
+        summary["Total time"] = f"{time.monotonic() - started:.0f} s"
+        text = "".join(f"{name}: {value}\n" for name, value in summary.items())
         (options.folder / "result.txt").write_text(text)
         print(f"\n{text}", end="")
 
 
 @contextlib.contextmanager
-def timed(facts: dict[str, str], name: str, already: int = 0) -> Iterator[None]:
-    """Add the duration of the block to the facts."""
-    started = time.monotonic() - already
+def timed(summary: dict[str, str], name: str, extra_seconds: int = 0) -> Iterator[None]:
+    """Add the duration of the block to the summary."""
+    started = time.monotonic() - extra_seconds
     try:
         yield
     finally:
-        facts[name] = f"{time.monotonic() - started:.0f} s"
+        summary[name] = f"{time.monotonic() - started:.0f} s"
 
 
-def run_scenarios(engine: str, options: argparse.Namespace, for_pytest: list[str]) -> None:
+def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[str]) -> None:
     """Build the images, create the cluster, run pytest and delete the cluster. Raises CalledProcessError."""
     install_tools()
     options.folder.mkdir(parents=True, exist_ok=True)
@@ -169,17 +169,17 @@ def run_scenarios(engine: str, options: argparse.Namespace, for_pytest: list[str
     images = {"E2E_IMAGE": IMAGE, "E2E_UPGRADE_IMAGE": UPGRADE_IMAGE}
     if options.autoscaler_image:
         images["E2E_AUTOSCALER_IMAGE"] = options.autoscaler_image
-    with recorded(engine, options) as facts, contextlib.ExitStack() as stack:
-        with timed(facts, "Build time", options.setup_seconds):
+    with record_run(engine, options) as summary, contextlib.ExitStack() as stack:
+        with timed(summary, "Build time", options.setup_seconds):
             if options.build != "skip":
                 build(engine)
-        with timed(facts, "Cluster time"):
+        with timed(summary, "Cluster time"):
             stack.enter_context(cluster(options))
             workers = sorted(set(output_of(KIND, "get", "nodes", f"--name={CLUSTER}").split()) - {CONTROL_PLANE})
             prepare_nodes(engine, workers, list(images.values()))
             url = stack.enter_context(power_endpoint(engine, workers, options.address))
-        facts["Kubernetes"] = output_of(engine, "exec", CONTROL_PLANE, "cat", "/kind/version")
-        facts["Runtime"] = output_of(engine, "exec", CONTROL_PLANE, "containerd", "--version")
+        summary["Kubernetes"] = output_of(engine, "exec", CONTROL_PLANE, "cat", "/kind/version")
+        summary["Runtime"] = output_of(engine, "exec", CONTROL_PLANE, "containerd", "--version")
         os.environ.update(
             images,
             E2E_POWER_URL=url,
@@ -187,13 +187,13 @@ def run_scenarios(engine: str, options: argparse.Namespace, for_pytest: list[str
             E2E_KILL_COMMAND=shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL]),
             E2E_EXEC_COMMAND=f"{engine} exec --interactive",
         )
-        with timed(facts, "Scenario time"):
+        with timed(summary, "Scenario time"):
             if options.shell:
-                facts["Scenarios"] = "none, because of --shell"
+                summary["Scenarios"] = "none, because of --shell"
                 run(os.environ.get("SHELL", "sh"))
             else:
-                facts["Scenarios"] = shlex.join(for_pytest) or "all"
-                run("make", "test-cluster", f"ARGS={shlex.join(['-m', 'cluster', *for_pytest])}")
+                summary["Scenarios"] = shlex.join(pytest_args) or "all"
+                run("make", "test-cluster", f"ARGS={shlex.join(['-m', 'cluster', *pytest_args])}")
 
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
@@ -218,7 +218,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
 
 def main() -> int:
     """Return the exit code."""
-    options, for_pytest = parse_arguments()
+    options, pytest_args = parse_arguments()
     engines = [options.engine] if options.engine else ["docker", "podman"]
     engine = next(filter(is_working, engines), None)
     if engine is None:
@@ -230,7 +230,7 @@ def main() -> int:
         if options.build == "only":
             build(engine)
         elif not options.check:
-            run_scenarios(engine, options, for_pytest)
+            run_scenarios(engine, options, pytest_args)
     except subprocess.CalledProcessError as error:
         sys.exit(f"e2e: FAILED: `{shlex.join(map(str, error.cmd))}` exited with code {error.returncode}")
     except FileNotFoundError as error:

@@ -1,1 +1,7 @@
-"""Claims: legal moves and their one recorder, deadlines, attempts, power debt, names and creation."""
+"""NodeClaims: creating them, their phase transitions and status, deadlines and startup attempts.
+
+A claim is *active* while it is pending, booting or ready, and *finished* once it has failed or completed. It is
+*committed* while it has the machine finalizer, which means that the machine may have been powered on for it.
+
+Start with `transitions`, then read `create` and `status`. See docs/design/claims.md.
+"""

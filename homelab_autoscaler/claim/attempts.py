@@ -1,8 +1,10 @@
-"""Boot attempts: a number on the claim, seeded once from the digest of the claim before it.
+"""Count consecutive failed startups of a slot.
 
-A streak lasts while boots of the slot fail by themselves; it ends when one gets ready. Past the bound the slot is
-exhausted: not offered, until somebody claims it by hand or the rest after the last failure is over.
-Source: nodeclaim model, "Attempts"; model sections 4 and 13.10.
+When a claim finishes, a summary of it is stored in the slot's `status.lastClaim`. The next claim takes its attempt
+number from that summary. A failed startup extends the failure streak, and a claim that becomes ready ends it.
+
+After `max_attempts` failures the slot is *exhausted*. It is not offered again until a user claims it manually or the
+`exhausted_after` cooldown has passed. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -10,47 +12,49 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import STREAK_REASONS, Call, ClaimPhase, LastClaim, Reason
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, LastClaim, Reason
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.settings import Settings
 
 
-def exhausted(last: LastClaim | None, now: datetime, settings: Settings) -> bool:
-    """Whether the slot's streak is spent, so that nobody but a person is offered it."""
-    if last is None or last.streak_at is None or last.attempt < settings.max_attempts:
+def is_exhausted(last_claim: LastClaim | None, now: datetime, settings: Settings) -> bool:
+    """Return whether the slot has failed too many startups in a row and accepts only manual claims."""
+    if last_claim is None or last_claim.streak_at is None or last_claim.attempt < settings.max_attempts:
         return False
-    rest = settings.exhausted_after
-    if rest <= 0:
+    cooldown = settings.exhausted_after
+    if cooldown <= 0:
         return True
-    # An end that lies ahead was stamped by a clock that was wrong: a rest counted from it could last for years.
-    return last.streak_at <= now < last.streak_at + timedelta(seconds=rest)
+    # Ignore a failure time in the future. It came from a wrong clock, and the cooldown could last for years.
+    return last_claim.streak_at <= now < last_claim.streak_at + timedelta(seconds=cooldown)
 
 
-def exhausted_until(last: LastClaim | None, settings: Settings) -> datetime | None:
-    """When an exhausted slot is offered again; None if only a claim by hand ends it."""
-    if last is None or last.streak_at is None or settings.exhausted_after <= 0:
+def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetime | None:
+    """Return when the cooldown ends, or None if there is no streak or only a manual claim can end it."""
+    if last_claim is None or last_claim.streak_at is None or settings.exhausted_after <= 0:
         return None
-    return last.streak_at + timedelta(seconds=settings.exhausted_after)
+    return last_claim.streak_at + timedelta(seconds=settings.exhausted_after)
 
 
-def seed_attempt(last: LastClaim | None, call: Call, now: datetime, settings: Settings) -> int:
-    """The attempt number of a claim on its first pass: +1 while a streak lasts, 1 otherwise.
+def next_attempt(last_claim: LastClaim | None, call: Call, now: datetime, settings: Settings) -> int:
+    """Return the attempt number for a new claim: one more than the last during a streak, otherwise 1.
 
-    A spent streak restarts at 1 with a claim by hand, and for everybody once its rest is over.
+    An exhausted slot restarts at 1 for a manual claim, and for any claim after the cooldown.
     """
-    if last is None or last.streak_at is None:
+    if last_claim is None or last_claim.streak_at is None:
         return 1
-    if last.attempt >= settings.max_attempts and (call is Call.MANUAL or not exhausted(last, now, settings)):
+    if last_claim.attempt >= settings.max_attempts and (
+        call is Call.MANUAL or not is_exhausted(last_claim, now, settings)
+    ):
         return 1
-    return last.attempt + 1
+    return last_claim.attempt + 1
 
 
-def _tried(claim: NodeClaim) -> bool:
-    """Whether the machine was asked to start, or was on and committed to without being asked.
+def _was_startup_attempted(claim: NodeClaim) -> bool:
+    """Return whether a power-on was requested, or the claim took over a machine that was already on.
 
-    Only of a deadline it is not sure: every other failure of a boot is one of its Job or of what came after it.
+    Only DeadlineExceeded leaves this open. The other startup failures occur in the Job or after it.
     """
     status = claim.status
     if status.reason is not Reason.DEADLINE_EXCEEDED:
@@ -58,38 +62,44 @@ def _tried(claim: NodeClaim) -> bool:
     return status.power_requested_at is not None or (status.started_at is not None and not status.job_name)
 
 
-_NO_NODE = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GATE_TIMEOUT, Reason.STUCK_TRANSITION})
-"""Ends of a boot whose machine did not become a usable node in time."""
+_NODE_TIMEOUT_REASONS = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GATE_TIMEOUT, Reason.STUCK_TRANSITION})
+"""The reasons for which a claim fails when its machine does not become a usable node in time."""
 
 
-def undigested(claim: NodeClaim, last: LastClaim | None) -> bool:
-    """Whether the claim has ended, and later than the one of which its slot keeps a digest."""
-    if not claim.phase.terminal or (last is not None and last.uid == claim.uid):
+def needs_summary(claim: NodeClaim, last_claim: LastClaim | None) -> bool:
+    """Return whether the claim has finished, and did so later than the claim in `status.lastClaim`."""
+    if not claim.phase.terminal or (last_claim is not None and last_claim.uid == claim.uid):
         return False
-    since = last.finished_at if last else None
-    return since is None or (claim.status.finished_at or since) > since
+    last_finished_at = last_claim.finished_at if last_claim else None
+    return last_finished_at is None or (claim.status.finished_at or last_finished_at) > last_finished_at
 
 
-def digest(claim: NodeClaim, before: LastClaim | None, *, in_return: bool = False) -> LastClaim:
-    """What is kept of an ended claim on its slot, with the streak as it stands after this end.
+def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_returned: bool = False) -> LastClaim:
+    """Return the `status.lastClaim` summary of a finished claim, with the updated failure streak.
 
-    Reaching `ready` ends the streak; a boot that failed by itself extends it; every other end leaves it as it was. A
-    boot whose machine was never asked to start has not failed: its Job was refused, or a lock held it.
+    A claim that became ready ends the streak, and a failed startup extends it. Any other outcome leaves it unchanged.
+    That includes a claim that timed out before a power-on was requested, for example because its Job was denied or the
+    slot was locked.
 
     Args:
-        claim: the ended claim.
-        before: what is kept of the one before it.
-        in_return: its owner had given the machine back a moment before. It may run something else still, which is no
-            fault of the machine's.
+        claim: The finished claim.
+        previous: The summary of the claim before it.
+        recently_returned: The owner had just returned the machine. It may still have been running something else, so a
+            node timeout does not count as a failure.
     """
     status = claim.status
-    excused = in_return and status.reason in _NO_NODE
+    exempt = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
     if status.ready_at is not None:
         attempt, streak_at = status.attempt, None
-    elif claim.phase is ClaimPhase.FAILED and status.reason in STREAK_REASONS and _tried(claim) and not excused:
+    elif (
+        claim.phase is ClaimPhase.FAILED
+        and status.reason in STARTUP_FAILURE_REASONS
+        and _was_startup_attempted(claim)
+        and not exempt
+    ):
         attempt, streak_at = status.attempt, status.finished_at
     else:
-        attempt, streak_at = (before.attempt, before.streak_at) if before else (0, None)
+        attempt, streak_at = (previous.attempt, previous.streak_at) if previous else (0, None)
     return LastClaim(
         name=claim.name,
         uid=claim.uid,

@@ -1,7 +1,4 @@
-"""What keeps a slot from being claimed now. Each obstacle is a sentence, because it ends up before people.
-
-Source: model section 9 (IncreaseSize) and 13.10 (a spent streak).
-"""
+"""Determine whether a slot can be claimed, and if not, why."""
 
 from __future__ import annotations
 
@@ -11,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.claim import debt
-from homelab_autoscaler.claim.attempts import exhausted
-from homelab_autoscaler.claim.slot_debt import SlotDebt, owed_by_slot
-from homelab_autoscaler.phase import power
+from homelab_autoscaler.claim.attempts import is_exhausted
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -25,96 +22,103 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
-class Cause(StrEnum):
-    """What kind of obstacle it is."""
+class ObstacleKind(StrEnum):
+    """The kinds of reason why a slot cannot be claimed."""
 
-    LEAVING = "leaving"
-    HELD = "held"
+    DELETING = "leaving"
+    RECLAIMED = "held"
     CLAIMED = "claimed"
-    REHEARSED = "rehearsed"
+    POWER_CYCLE_TEST = "rehearsed"
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
-    TOO_NEW = "too-new"
+    NEWER_SCHEMA = "too-new"
     EXHAUSTED = "exhausted"
     ON = "on"
-    SPEAKS = "speaks"
-    JOB = "job"
-    OWED = "owed"
+    KUBELET_ALIVE = "speaks"
+    JOB_RUNNING = "job"
+    SHUTDOWN_PENDING = "owed"
 
 
 @dataclass(frozen=True, slots=True)
 class Obstacle:
-    """Why a slot cannot be claimed now.
+    """One reason why a slot cannot be claimed now.
 
     Attributes:
-        cause: for programs.
-        text: for people; it reads after the slot's name and a colon.
+        kind: The machine-readable reason.
+        message: The text for users. It is shown after the slot's name and a colon.
     """
 
-    cause: Cause
-    text: str
+    kind: ObstacleKind
+    message: str
 
 
 @dataclass(frozen=True, slots=True)
-class SlotFacts:
-    """What is known about one slot when it is judged.
+class AvailabilityInput:
+    """The objects that determine whether a slot can be claimed.
 
     Attributes:
-        slot: the slot.
-        claims: every claim that names it.
-        jobs: its lifecycle Jobs.
-        node: its machine's node, None if there is none.
-        held: a NodeReclaim names it.
-        rivals: other slots that name the same Kubernetes node.
+        slot: The slot.
+        claims: All claims that name the slot.
+        jobs: The slot's lifecycle Jobs.
+        node: The machine's Kubernetes node, or None if it is not registered.
+        reclaimed: The machine's owner has reclaimed it.
+        conflicting_slots: The names of other slots with the same `kubernetesNodeName`.
     """
 
     slot: Node
     claims: Sequence[NodeClaim]
     jobs: Sequence[Job]
     node: CoreNode | None
-    held: bool
-    rivals: Sequence[str] = ()
+    reclaimed: bool
+    conflicting_slots: Sequence[str] = ()
 
 
-def obstacles(facts: SlotFacts, now: datetime, settings: Settings) -> Iterator[Obstacle]:
-    """Every obstacle, the plainest first, lazily: most slots that are not free have a claim."""
-    slot = facts.slot
-    if slot.marked:
-        yield Obstacle(Cause.LEAVING, "it is being deleted")
-    if facts.held:
-        yield Obstacle(Cause.HELD, "its owner has the machine")
-    yield from (Obstacle(Cause.CLAIMED, f"claim {claim.name} has it") for claim in facts.claims if claim.live)
+def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:
+    """Yield every reason why the slot cannot be claimed, the most obvious first.
+
+    Evaluation is lazy, because most unavailable slots simply have a claim.
+    """
+    slot = inputs.slot
+    if slot.deleting:
+        yield Obstacle(ObstacleKind.DELETING, "it is being deleted")
+    if inputs.reclaimed:
+        yield Obstacle(ObstacleKind.RECLAIMED, "its owner has the machine")
+    yield from (Obstacle(ObstacleKind.CLAIMED, f"claim {claim.name} has it") for claim in inputs.claims if claim.active)
     if names.ANNOTATION_REHEARSAL in slot.metadata.annotations:
-        yield Obstacle(Cause.REHEARSED, "it is being rehearsed")
+        yield Obstacle(ObstacleKind.POWER_CYCLE_TEST, "it is being rehearsed")
     if slot.spec.paused:
-        yield Obstacle(Cause.PAUSED, "it is paused")
-    if facts.rivals:
-        yield Obstacle(Cause.SHARED_NODE, f"it names the same node as slot {', '.join(facts.rivals)}")
-    if slot.spec.too_new:
-        yield Obstacle(Cause.TOO_NEW, f"it counts as on ({slot.spec.too_new})")
-    if exhausted(slot.status.last_claim, now, settings):
-        yield Obstacle(Cause.EXHAUSTED, "its boots have failed too often")
-    yield from _of_machine(facts)
+        yield Obstacle(ObstacleKind.PAUSED, "it is paused")
+    if inputs.conflicting_slots:
+        yield Obstacle(
+            ObstacleKind.SHARED_NODE, f"it names the same node as slot {', '.join(inputs.conflicting_slots)}"
+        )
+    if slot.spec.unsupported_reason:
+        yield Obstacle(ObstacleKind.NEWER_SCHEMA, f"it counts as on ({slot.spec.unsupported_reason})")
+    if is_exhausted(slot.status.last_claim, now, settings):
+        yield Obstacle(ObstacleKind.EXHAUSTED, "its boots have failed too often")
+    yield from _power_obstacles(inputs)
 
 
-def _of_machine(facts: SlotFacts) -> Iterator[Obstacle]:
-    ready = facts.node.condition("Ready") if facts.node else None
-    if power(facts.node) is PowerState.ON:
-        yield Obstacle(Cause.ON, "its machine is still on")
+def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
+    ready = inputs.node.condition("Ready") if inputs.node else None
+    if observed_power(inputs.node) is PowerState.ON:
+        yield Obstacle(ObstacleKind.ON, "its machine is still on")
     elif ready is not None and ready.status == "False":
-        # Only a kubelet itself says False. Once it is silent, the node lifecycle controller says Unknown.
-        yield Obstacle(Cause.SPEAKS, "its kubelet has not gone silent yet")
-    if any(not job.finished for job in facts.jobs):
-        yield Obstacle(Cause.JOB, "a lifecycle Job is under way")
-    if any(in_debt(claim, facts) for claim in facts.claims):
-        yield Obstacle(Cause.OWED, "its last shutdown is not proven")
-    if owed_by_slot(facts.slot, facts.claims, facts.jobs) is not None:
-        text = "its machine was asked to start, its claim is gone, and no shutdown is proven"
-        yield Obstacle(Cause.OWED, text)
+        # Only a running kubelet writes Ready=False. Once it stops, the node lifecycle controller writes Unknown.
+        yield Obstacle(ObstacleKind.KUBELET_ALIVE, "its kubelet has not gone silent yet")
+    if any(not job.finished for job in inputs.jobs):
+        yield Obstacle(ObstacleKind.JOB_RUNNING, "a lifecycle Job is under way")
+    if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):
+        yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, "its last shutdown is not proven")
+    if find_orphaned_shutdown(inputs.slot, inputs.claims, inputs.jobs) is not None:
+        message = "its machine was asked to start, its claim is gone, and no shutdown is proven"
+        yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, message)
 
 
-def in_debt(claim: NodeClaim, facts: SlotFacts) -> bool:
-    """Whether the claim may have switched its machine on and nothing has proven that it is off again."""
-    ready = facts.node.condition("Ready") if facts.node else None
-    silent = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
-    return debt.in_debt(claim, facts.jobs, gone_silent=silent, record=SlotDebt.read(facts.slot))
+def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:
+    """Return whether the claim may have powered the machine on, with no proof that it is off again."""
+    ready = inputs.node.condition("Ready") if inputs.node else None
+    heartbeat_lost = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
+    return pending_shutdown.needs_shutdown(
+        claim, inputs.jobs, heartbeat_lost=heartbeat_lost, record=PendingShutdown.read(inputs.slot)
+    )

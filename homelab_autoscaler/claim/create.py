@@ -1,15 +1,15 @@
-"""Creating a claim so that a slot never has two live ones from our own creators.
+"""Create and release claims so that a slot never gets two active claims.
 
-Creators are the provider (IncreaseSize), schedules, adoption and the command line; they may run in different
-processes and know nothing of each other. The API server is the only arbiter: a claim's name follows from what its
-creator has read (`names.claim_name`), so of two creators with the same knowledge one is refused. A creator with old
-knowledge is caught by age, by the digest of the ended claim that still has the name, or by the list after the create.
-Source: model section 9, "One live claim per slot, by construction".
+The provider, schedules, adoption and the CLI all create claims, possibly from different processes. They coordinate only
+through the API server:
 
-Guarantee: when `create` returns a claim, it was stored, and no other live claim named the slot at the read that
-followed. Non-guarantee: claims made by hand do not take part; admission and newest-wins deal with those.
+1. A claim's name is derived from the slot and its last finished claim. If two creators read the same slot, they choose
+   the same name and one of them gets AlreadyExists.
+2. A creator reads the slot again if its copy is old, or if a finished claim still has the name.
+3. After creating a claim, the creator lists the slot's claims. If two are active, the newer one is deleted.
 
-It is one protocol between creators: each step answers a race with another creator's step, so they stand together.
+When `ClaimFactory.create` returns, the claim is stored and had no active competitor in that list. Claims applied
+directly by a user bypass this protocol. The validating webhook and superseding handle those. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -22,9 +22,10 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
 
 from homelab_api import names
 from homelab_api.meta import KubeObject, ObjectMeta, format_duration
-from homelab_api.v2alpha1 import LONGEST_DRAIN, Call, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
-from homelab_autoscaler.claim.names import claim_name_of, slot_labels
-from homelab_autoscaler.claim.of_slot import ClaimReader, claims_of_slots
+from homelab_api.v2alpha1 import MAX_DRAIN_TIMEOUT, Call, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
+from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
+from homelab_autoscaler.claim.names import next_claim_name, slot_labels
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
     ApiError,
@@ -34,38 +35,37 @@ from homelab_autoscaler.runtime.errors import (
     ServerTimeoutError,
     TransportError,
 )
-from homelab_autoscaler.runtime.patch import MergePatch
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.runtime.client.patch import Patch
     from homelab_autoscaler.runtime.clock import Clock
-    from homelab_autoscaler.runtime.patch import Patch
     from homelab_autoscaler.settings import Settings
 
 T = TypeVar("T", bound=KubeObject)
 
-_DIGEST_POLL: Final = 0.05
-"""Seconds between two looks at a slot whose ended claim waits for its digest."""
-_TRIES: Final = 3
-"""Rounds of a conditional delete against an object that keeps changing, and of a create whose reply got lost."""
+_SUMMARY_POLL_INTERVAL: Final = 0.05
+"""Seconds between reads of a slot while waiting for its `status.lastClaim` to be updated."""
+_MAX_TRIES: Final = 3
+"""Maximum tries for a conditional delete that conflicts, or a create whose response is lost."""
 
 
 class ClaimStore(ClaimReader, Protocol):
-    """The part of `runtime.Client` that creating and withdrawing claims needs: uncached reads and writes."""
+    """The methods of `runtime.Client` needed to create and release claims. Reads must be uncached."""
 
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
-        """See runtime.Client."""
+        """Read an object from the API server."""
         ...
 
     def create(self, obj: T) -> T:
-        """See runtime.Client."""
+        """Create an object."""
         ...
 
     def patch(self, kind: type[T], name: str, namespace: str | None, patch: Patch) -> T:
-        """See runtime.Client."""
+        """Patch an object."""
         ...
 
     def delete(
@@ -77,40 +77,40 @@ class ClaimStore(ClaimReader, Protocol):
         uid: str | None = None,
         resource_version: str | None = None,
     ) -> None:
-        """See runtime.Client."""
+        """Delete an object, with optional preconditions."""
         ...
 
 
 class SlotUnavailableError(Exception):
-    """The slot cannot be claimed now; nothing of the attempt is left. The text says why, for people."""
+    """The slot cannot be claimed now, and no claim was left behind. The message is meant for users."""
 
 
 class SlotTakenError(SlotUnavailableError):
-    """Another claim has the slot.
+    """Another claim already has the slot.
 
     Attributes:
-        claim: the claim that has it, as last read.
+        claim: The other claim, as last read.
     """
 
-    def __init__(self, slot_name: str, claim: NodeClaim, why: str) -> None:
-        super().__init__(f'slot "{slot_name}" {why}')
+    def __init__(self, slot_name: str, claim: NodeClaim, detail: str) -> None:
+        super().__init__(f'slot "{slot_name}" {detail}')
         self.claim = claim
 
 
 class SlotGoneError(SlotUnavailableError):
-    """The slot was deleted, or is being deleted, or was replaced by another of its name."""
+    """The slot is deleted, is being deleted, or was replaced by another slot with the same name."""
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
-    """What a creator wants.
+class ClaimRequest:
+    """The parameters of a new claim.
 
     Attributes:
-        call: who asks.
-        max_node_provision_time: a floor of the boot window that also is written into the claim; None: the budget alone.
-        ttl_seconds_after_finished: how long the ended claim is kept; None means the CRD's default.
-        expires_at: until when the machine is wanted; None: until somebody withdraws the claim. Only for Manual.
-        annotations: further annotations of the claim.
+        call: What is requesting the machine.
+        max_node_provision_time: The minimum boot window, also stored in the claim. None uses the boot budget.
+        ttl_seconds_after_finished: How long to keep the finished claim. None uses the CRD's default.
+        expires_at: When a manual claim expires. None keeps it until it is released.
+        annotations: Additional annotations for the claim.
     """
 
     call: Call
@@ -121,23 +121,17 @@ class Request:
 
 
 class ClaimFactory:
-    """Builds, creates and withdraws claims. Safe to share between threads; it keeps no state.
-
-    Args:
-        store: uncached reads and writes.
-        clock: for ages, for the wait for a digest, and for `requestedAt`.
-        settings: boot window and waits.
-    """
+    """Builds, creates and releases claims. It is stateless and thread-safe."""
 
     def __init__(self, store: ClaimStore, clock: Clock, settings: Settings) -> None:
         self._store = store
         self._clock = clock
         self._settings = settings
 
-    def build(self, slot: Node, request: Request) -> NodeClaim:
-        """The claim as it would be created now: name, owner, labels, group, `requestedAt` and `deadlineAt`.
+    def build(self, slot: Node, request: ClaimRequest) -> NodeClaim:
+        """Return the claim that would be created for the slot now.
 
-        It carries no attempt: that is seeded from the digest by the claim's controller.
+        The attempt number is left unset. The claim controller assigns it.
         """
         now = self._clock.now()
         window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
@@ -154,7 +148,7 @@ class ClaimFactory:
             spec = spec.model_copy(update={"ttl_seconds_after_finished": request.ttl_seconds_after_finished})
         return NodeClaim(
             metadata=ObjectMeta(
-                name=claim_name_of(slot),
+                name=next_claim_name(slot),
                 namespace=slot.namespace,
                 labels=slot_labels(slot),
                 annotations={**(request.annotations or {}), names.ANNOTATION_REQUEST_ID: secrets.token_hex(8)},
@@ -163,133 +157,137 @@ class ClaimFactory:
             spec=spec,
         )
 
-    def create(self, slot: Node, request: Request, *, read_at: float) -> NodeClaim:
-        """Claim the slot, or raise with nothing left behind.
+    def create(self, slot: Node, request: ClaimRequest, *, read_at: float) -> NodeClaim:
+        """Create a claim for the slot and verify that it is the only active one.
 
         Args:
-            slot: as it was read.
-            request: what is wanted.
-            read_at: `clock.monotonic()` from before that read; older than `creatorStale` makes us read again.
+            slot: The slot as read.
+            request: The parameters of the claim.
+            read_at: `clock.monotonic()` from just before the slot was read. The slot is read again if this is older
+                than `creator_stale`.
 
         Raises:
-            SlotTakenError: a live claim has the slot, or an ended one still has the name.
-            SlotGoneError: the slot is gone.
-            ApiError: the API server refuses or does not answer, and reading back did not settle it.
+            SlotTakenError: The slot has an active claim, or a finished claim still has the name.
+            SlotGoneError: The slot no longer exists or is being deleted.
+            ApiError: A request failed, and reading the claim back did not resolve it.
         """
-        claim = self.place(slot, request, read_at=read_at)
-        refusals = self.settle([claim])
-        if claim.uid in refusals:
-            raise refusals[claim.uid]
+        claim = self.create_unverified(slot, request, read_at=read_at)
+        rejections = self.verify([claim])
+        if claim.uid in rejections:
+            raise rejections[claim.uid]
         return claim
 
-    def place(self, slot: Node, request: Request, *, read_at: float) -> NodeClaim:
-        """The first half of `create`: store the claim. The caller must `settle` it, or withdraw it.
+    def create_unverified(self, slot: Node, request: ClaimRequest, *, read_at: float) -> NodeClaim:
+        """Store a claim without checking for duplicates. The caller must `verify` or `release` it.
 
-        It is a step of its own so that many claims can share the one list that follows.
+        This first half of `create` is separate so that many new claims can be verified with one list request.
         """
         if self._clock.monotonic() - read_at > self._settings.creator_stale:
-            slot = self._read_again(slot)
-        if slot.marked:
+            slot = self._refresh_slot(slot)
+        if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
         try:
-            return self._store_claim(slot, request)
+            return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            slot = self._wait_for_digest(slot)
+            slot = self._wait_for_free_name(slot)
         try:
-            return self._store_claim(slot, request)
+            return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            raise self._taken(slot) from None
+            raise self._name_conflict_error(slot) from None
 
-    def settle(self, placed: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
-        """The second half of `create`: look once whether other live claims name the slots; the newer of two goes.
+    def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
+        """Check new claims for other active claims on the same slots, and delete the newer of each pair.
 
-        If the other one is the newer but cannot be withdrawn any more, ours goes: a claim that is under way is left
-        in peace.
+        If the other claim is newer but is already being processed, the caller's claim is released instead.
 
         Args:
-            placed: fresh claims of one namespace, each of another slot.
+            new_claims: Claims from `create_unverified`, all in one namespace and each for a different slot.
 
         Returns:
-            uid of each claim of ours that was withdrawn, and why. The others are settled.
+            An error for each of `new_claims` that was released, keyed by UID. The others are verified.
 
         Raises:
-            ApiError: the list or a withdrawal failed. Every claim that is not settled was asked to be withdrawn.
+            ApiError: The list or a delete failed. An attempt was made to release every unverified claim.
         """
-        if not placed:
+        if not new_claims:
             return {}
         try:
-            refusals = self._refusals(placed)
+            rejections = self._resolve_duplicates(new_claims)
         except ApiError:
-            # Without the list the guarantee cannot be given, so no claim must stay.
-            self.withdraw_all(placed, Reason.CANCELLED_BY_DECREASE)
+            # Without the list, duplicates cannot be ruled out, so none of the claims may stay.
+            self.release_all(new_claims, Reason.CANCELLED_BY_DECREASE)
             raise
-        self.withdraw_all([claim for claim in placed if claim.uid in refusals], Reason.CANCELLED_BY_DECREASE)
-        return refusals
+        self.release_all([claim for claim in new_claims if claim.uid in rejections], Reason.CANCELLED_BY_DECREASE)
+        return rejections
 
-    def _refusals(self, placed: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
-        live: dict[str, list[NodeClaim]] = {}
-        for claim in claims_of_slots(self._store, placed[0].namespace, {ours.slot_name for ours in placed}):
-            if claim.live:
-                live.setdefault(claim.slot_name, []).append(claim)
-        refusals: dict[str, SlotTakenError] = {}
-        for ours in placed:
-            for other in live.get(ours.slot_name, []):
-                if other.uid == ours.uid or (_newer(ours, other) == "other" and self._take_away(other)):
+    def _resolve_duplicates(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
+        active_by_slot: dict[str, list[NodeClaim]] = {}
+        for claim in list_claims_for_slots(
+            self._store, new_claims[0].namespace, {ours.slot_name for ours in new_claims}
+        ):
+            if claim.active:
+                active_by_slot.setdefault(claim.slot_name, []).append(claim)
+        rejections: dict[str, SlotTakenError] = {}
+        for ours in new_claims:
+            for other in active_by_slot.get(ours.slot_name, []):
+                if other.uid == ours.uid or (
+                    _which_is_newer(ours, other) == "other" and self._delete_if_unchanged(other)
+                ):
                     continue
-                refusals[ours.uid] = _taken_by(ours.slot_name, other)
+                rejections[ours.uid] = _slot_taken_error(ours.slot_name, other)
                 break
-        return refusals
+        return rejections
 
-    def withdraw_all(self, claims: Iterable[NodeClaim], reason: Reason) -> None:
-        """Withdraw each of them, the rest also when one fails.
+    def release_all(self, claims: Iterable[NodeClaim], reason: Reason) -> None:
+        """Release all the claims, continuing after a failure.
 
         Raises:
-            ApiError: the first failure.
+            ApiError: The first failure.
         """
         failure: ApiError | None = None
         for claim in claims:
             try:
-                self.withdraw(claim, reason)
+                self.release(claim, reason)
             except ApiError as error:
                 failure = failure or error
         if failure is not None:
             raise failure
 
-    def withdraw(
+    def release(
         self, claim: NodeClaim, reason: Reason, *, only_pending: bool = False, drain_timeout: timedelta | None = None
     ) -> bool:
-        """Delete a live claim, with the reason that `completed` will give; repeating it is harmless.
+        """Delete an active claim and record the reason it will complete with. This is idempotent.
 
-        The reason is written first, and the delete requires the version that has it: whoever ends the claim later does
-        not find a reason without a delete that meant it, unless we die in between.
+        The reason is written first, and the delete requires the resulting resourceVersion. A later delete by another
+        client can therefore only pick up this reason if the process crashes between the two writes.
 
-        A claim that is marked or ended already keeps its reason. If its machine may still be on, its drain gets
-        shorter by this call, and never longer.
+        A claim that is already being deleted or has finished keeps its reason. If its machine may still be on, this
+        call can shorten its drain timeout but never extends it.
 
         Args:
-            claim: the claim as last read; it is read again when it has moved.
-            reason: for the annotation `end-reason`.
-            only_pending: leave it alone once it is committed or past `pending`.
-            drain_timeout: how long pods may take to leave, zero for no waiting; more than 24 hours count as 24. None
-                leaves that to the claim, and then to its pool.
+            claim: The claim as last read. It is read again after a conflict.
+            reason: The value of the `end-reason` annotation.
+            only_pending: Keep the claim if it is committed or no longer pending.
+            drain_timeout: How long to wait for pods to leave, capped at 24 hours. Zero means no waiting. None uses the
+                timeout of the claim or its pool.
 
         Returns:
-            True if it is gone, marked or ended now; False if `only_pending` kept it.
+            True if the claim is now gone, being deleted or finished. False if `only_pending` kept it.
 
         Raises:
-            ApiError: the API server refuses or does not answer, or the claim changed on every try.
+            ApiError: A request failed, or every try hit a conflict.
         """
         failure: ApiError | None = None
         current: NodeClaim | None = claim
-        for _ in range(_TRIES):
-            if current is None or current.uid != claim.uid or _withdrawn(current, drain_timeout):
+        for _ in range(_MAX_TRIES):
+            if current is None or current.uid != claim.uid or _is_released(current, drain_timeout):
                 return True
-            ending = not current.wants_machine
-            if only_pending and not ending and (current.committed or current.phase is not ClaimPhase.PENDING):
+            already_ending = not current.wants_machine
+            if only_pending and not already_ending and (current.committed or current.phase is not ClaimPhase.PENDING):
                 return False
             try:
-                current = self._say_end(current, reason, drain_timeout)
-                if ending:
+                current = self._record_release(current, reason, drain_timeout)
+                if already_ending:
                     return True
                 self._store.delete(
                     NodeClaim,
@@ -304,39 +302,41 @@ class ClaimFactory:
                 failure = error
             else:
                 return True
-            current = self._find(claim.name, claim.namespace)
-        if current is None or current.uid != claim.uid or _withdrawn(current, drain_timeout):
+            current = self._get_claim(claim.name, claim.namespace)
+        if current is None or current.uid != claim.uid or _is_released(current, drain_timeout):
             return True
         assert failure is not None
         raise failure
 
     def expire(self, claim: NodeClaim) -> None:
-        """Withdraw a claim whose time is over, if it still is as it was read.
+        """Delete an expired claim, provided that it has not changed since it was read.
 
-        A death between the two writes leaves a claim that is still expired, and the next pass finds it.
+        After a crash between the two writes, the claim is still expired and the next reconcile retries.
 
         Raises:
-            ConflictError: it changed since: somebody may have given it more time.
+            ConflictError: The claim has changed. A user may have extended it.
         """
-        told = self._say_end(claim, Reason.EXPIRED, None)
-        version = told.metadata.resource_version
+        annotated = self._record_release(claim, Reason.EXPIRED, None)
+        version = annotated.metadata.resource_version
         with suppress(NotFoundError):
-            self._store.delete(NodeClaim, told.name, told.namespace, uid=told.uid, resource_version=version)
+            self._store.delete(
+                NodeClaim, annotated.name, annotated.namespace, uid=annotated.uid, resource_version=version
+            )
 
-    def _say_end(self, claim: NodeClaim, reason: Reason, drain_timeout: timedelta | None) -> NodeClaim:
-        """Write why the claim ends, unless it does already, and how long its drain may take, in one patch."""
+    def _record_release(self, claim: NodeClaim, reason: Reason, drain_timeout: timedelta | None) -> NodeClaim:
+        """Set the end reason, unless the claim is already ending, and the drain timeout in one patch."""
         body: JsonObject = {}
         if claim.wants_machine and claim.metadata.annotations.get(names.ANNOTATION_END_REASON) != reason:
             body["metadata"] = {"annotations": {names.ANNOTATION_END_REASON: str(reason)}}
-        limit = _shorter(claim, drain_timeout)
-        if limit is not None:
-            body["spec"] = {"drainTimeout": format_duration(limit)}
+        new_timeout = _shortened_drain_timeout(claim, drain_timeout)
+        if new_timeout is not None:
+            body["spec"] = {"drainTimeout": format_duration(new_timeout)}
         if not body:
             return claim
         metadata = {**body.get("metadata", {}), "resourceVersion": claim.metadata.resource_version}
         return self._store.patch(NodeClaim, claim.name, claim.namespace, MergePatch({**body, "metadata": metadata}))
 
-    def _read_again(self, slot: Node) -> Node:
+    def _refresh_slot(self, slot: Node) -> Node:
         try:
             fresh = self._store.get(Node, slot.name, slot.namespace)
         except NotFoundError:
@@ -345,62 +345,64 @@ class ClaimFactory:
             raise SlotGoneError(f'slot "{slot.name}" was deleted and made again')
         return fresh
 
-    def _find(self, name: str, namespace: str) -> NodeClaim | None:
+    def _get_claim(self, name: str, namespace: str) -> NodeClaim | None:
         try:
             return self._store.get(NodeClaim, name, namespace)
         except NotFoundError:
             return None
 
-    def _store_claim(self, slot: Node, request: Request) -> NodeClaim:
-        """Create the claim; a lost reply is settled by reading back whose claim has the name."""
+    def _create_with_retry(self, slot: Node, request: ClaimRequest) -> NodeClaim:
+        """Create the claim. If the response is lost, read the claim back and compare its request ID."""
         claim = self.build(slot, request)
         failure: ApiError | None = None
-        for _ in range(_TRIES):
+        for _ in range(_MAX_TRIES):
             try:
                 return self._store.create(claim)
             except (InternalServerError, ServerTimeoutError, TransportError) as error:
                 failure = error
-                found = self._find(claim.name, claim.namespace)
+                existing = self._get_claim(claim.name, claim.namespace)
             except AlreadyExistsError:
                 if failure is None:
                     raise
-                found = self._find(claim.name, claim.namespace)  # perhaps our own first try, committed late
-                if found is None or not _same_request(found, claim):
+                existing = self._get_claim(claim.name, claim.namespace)  # The first try may have been stored late.
+                if existing is None or not _has_same_request_id(existing, claim):
                     raise
-            if found is not None:
-                if _same_request(found, claim):
-                    return found
+            if existing is not None:
+                if _has_same_request_id(existing, claim):
+                    return existing
                 raise AlreadyExistsError(f'claim "{claim.name}" exists', status=409) from failure
         assert failure is not None
         raise failure
 
-    def _wait_for_digest(self, slot: Node) -> Node:
-        """The slot with another name to offer: an ended claim has the present one until it is digested.
+    def _wait_for_free_name(self, slot: Node) -> Node:
+        """Wait until the slot's next claim name is free, and return the refreshed slot.
+
+        A finished claim blocks the name until it is summarized in `status.lastClaim`, which changes the name.
 
         Raises:
-            SlotTakenError: the claim is live, or its digest did not come within `nameWait`.
+            SlotTakenError: The claim with that name is active, or was not summarized within `name_wait`.
         """
-        name = claim_name_of(slot)
+        name = next_claim_name(slot)
         deadline = self._clock.monotonic() + self._settings.name_wait
         while True:
-            slot = self._read_again(slot)
-            if claim_name_of(slot) != name:
+            slot = self._refresh_slot(slot)
+            if next_claim_name(slot) != name:
                 return slot
-            holder = self._find(name, slot.namespace)
+            holder = self._get_claim(name, slot.namespace)
             if holder is None:
                 return slot
-            if holder.live or self._clock.monotonic() >= deadline:
-                raise self._taken(slot, holder)
-            self._clock.sleep(min(_DIGEST_POLL, self._settings.name_wait))
+            if holder.active or self._clock.monotonic() >= deadline:
+                raise self._name_conflict_error(slot, holder)
+            self._clock.sleep(min(_SUMMARY_POLL_INTERVAL, self._settings.name_wait))
 
-    def _taken(self, slot: Node, holder: NodeClaim | None = None) -> SlotUnavailableError:
-        holder = holder or self._find(claim_name_of(slot), slot.namespace)
+    def _name_conflict_error(self, slot: Node, holder: NodeClaim | None = None) -> SlotUnavailableError:
+        holder = holder or self._get_claim(next_claim_name(slot), slot.namespace)
         if holder is None:
             return SlotUnavailableError(f'slot "{slot.name}" is being claimed and released by others: try again')
-        return _taken_by(slot.name, holder)
+        return _slot_taken_error(slot.name, holder)
 
-    def _take_away(self, other: NodeClaim) -> bool:
-        """Withdraw a newer claim of another creator, unless it has moved since it was read."""
+    def _delete_if_unchanged(self, other: NodeClaim) -> bool:
+        """Delete another creator's claim. Return False if it has changed since it was read."""
         try:
             self._store.delete(
                 NodeClaim,
@@ -416,44 +418,44 @@ class ClaimFactory:
         return True
 
 
-def _shorter(claim: NodeClaim, wanted: timedelta | None) -> timedelta | None:
-    """What the claim's drain limit has to become; None if it stays. Of two who end a claim the more urgent counts."""
-    limit, present = min(wanted, LONGEST_DRAIN) if wanted is not None else None, claim.spec.drain_timeout
-    return None if limit is None or (present is not None and present <= limit) else limit
+def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:
+    """Return the requested drain timeout if the claim has none or a longer one, otherwise None."""
+    limit, current = min(requested, MAX_DRAIN_TIMEOUT) if requested is not None else None, claim.spec.drain_timeout
+    return None if limit is None or (current is not None and current <= limit) else limit
 
 
-def _withdrawn(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
-    """Whether nothing is left to be withdrawn: it wants no machine, and none waits longer for its pods than it may."""
-    return not claim.wants_machine and (not claim.committed or _shorter(claim, drain_timeout) is None)
+def _is_released(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
+    """Return whether the claim no longer requests its machine and needs no shorter drain timeout."""
+    return not claim.wants_machine and (not claim.committed or _shortened_drain_timeout(claim, drain_timeout) is None)
 
 
-def _taken_by(slot_name: str, holder: NodeClaim) -> SlotTakenError:
-    if holder.live:
-        why = f'already has the live claim "{holder.name}" in phase "{holder.phase}"'
+def _slot_taken_error(slot_name: str, holder: NodeClaim) -> SlotTakenError:
+    if holder.active:
+        detail = f'already has the live claim "{holder.name}" in phase "{holder.phase}"'
     else:
-        why = f'still waits for the digest of its ended claim "{holder.name}": try again'
-    return SlotTakenError(slot_name, holder, why)
+        detail = f'still waits for the digest of its ended claim "{holder.name}": try again'
+    return SlotTakenError(slot_name, holder, detail)
 
 
-def _newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other"]:
-    """Which of two live claims came later; every creator answers this the same way.
+def _which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other"]:
+    """Return which of two active claims was created later. Competing creators get consistent answers.
 
-    Creation times have whole seconds. Within one second the resourceVersion decides: ours is the one of its creation;
-    the other's can only be later than its creation, so a smaller one proves that it came before. A greater one proves
-    nothing if the claim was worked on since, and then it counts as the established one.
+    Creation timestamps have a resolution of one second, so ties are broken by resourceVersion. `ours` still has the
+    version of its creation. A lower version on `other` proves that it is older. A higher version proves nothing if
+    `other` has been modified since, so it then counts as the older claim.
     """
-    created, others = ours.metadata.creation_timestamp, other.metadata.creation_timestamp
-    if created is not None and others is not None and created != others:
-        return "ours" if created > others else "other"
-    untouched = not other.committed and not other.marked and other.status.phase is None and not other.status.attempt
+    ours_created, other_created = ours.metadata.creation_timestamp, other.metadata.creation_timestamp
+    if ours_created is not None and other_created is not None and ours_created != other_created:
+        return "ours" if ours_created > other_created else "other"
+    untouched = not other.committed and not other.deleting and other.status.phase is None and not other.status.attempt
     try:
-        later = int(other.metadata.resource_version) > int(ours.metadata.resource_version)
+        other_is_later = int(other.metadata.resource_version) > int(ours.metadata.resource_version)
     except ValueError:
-        later = other.uid > ours.uid
-    return "other" if untouched and later else "ours"
+        other_is_later = other.uid > ours.uid
+    return "other" if untouched and other_is_later else "ours"
 
 
-def _same_request(found: NodeClaim, claim: NodeClaim) -> bool:
-    """Whether the stored claim is the one that we tried to create (and not one with the same name)."""
+def _has_same_request_id(existing: NodeClaim, claim: NodeClaim) -> bool:
+    """Return whether the stored claim came from this create call and does not just share its name."""
     key = names.ANNOTATION_REQUEST_ID
-    return found.metadata.annotations.get(key) == claim.metadata.annotations[key]
+    return existing.metadata.annotations.get(key) == claim.metadata.annotations[key]

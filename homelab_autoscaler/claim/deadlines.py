@@ -1,6 +1,6 @@
-"""When a claim's boot window ends, and how long one boot window of a claim is.
+"""A claim's time limits: its startup deadline, its expiry and the threshold for a stuck startup.
 
-Source: state management, "Deadlines and attempts"; model section 5.
+The *boot window* is the time that a claim has to become ready. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -14,40 +14,33 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.settings import Settings
 
-_BOOT_WINDOW = frozenset({ClaimPhase.PENDING, ClaimPhase.BOOTING})
 
-
-def in_boot_window(claim: NodeClaim) -> bool:
-    """Whether deadline and attempts apply: pending or booting, and not marked (a marked boot is being reversed)."""
-    return claim.phase in _BOOT_WINDOW and not claim.marked
-
-
-def not_asked_yet(claim: NodeClaim) -> bool:
-    """Whether the claim's boot was begun and taken back before any command was sent: it may be tried again."""
+def awaits_startup_retry(claim: NodeClaim) -> bool:
+    """Return whether the claim's startup was rolled back before any power command was sent."""
     return claim.phase is ClaimPhase.BOOTING and not claim.status.job_name and claim.status.power_requested_at is None
 
 
 def boot_window(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
-    """One boot window of this claim: also the grace of a ready claim whose machine is gone."""
+    """Return the claim's boot window. It is also the grace period before a ready claim fails as MachineGone."""
     return timedelta(
         seconds=settings.boot_window(claim.spec.max_node_provision_time, slot.spec.startup_timeout if slot else None)
     )
 
 
-def overdue(claim: NodeClaim, now: datetime) -> bool:
-    """Whether the boot took too long. A claim without a deadline never expires; a ready one neither."""
+def is_past_deadline(claim: NodeClaim, now: datetime) -> bool:
+    """Return whether the startup missed its deadline. False for ready claims and those without a deadline."""
     deadline = claim.spec.deadline_at
-    return in_boot_window(claim) and deadline is not None and now >= deadline
+    return claim.in_boot_window and deadline is not None and now >= deadline
 
 
-def expired(claim: NodeClaim, now: datetime) -> bool:
-    """Whether the time is over for which the claim wanted its machine, and nobody has withdrawn it yet."""
-    until = claim.spec.expires_at
-    return claim.wants_machine and until is not None and now >= until
+def is_expired(claim: NodeClaim, now: datetime) -> bool:
+    """Return whether `spec.expiresAt` has passed while the claim still requests its machine."""
+    expires_at = claim.spec.expires_at
+    return claim.wants_machine and expires_at is not None and now >= expires_at
 
 
-def stuck_after(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
-    """How long an operation of this claim may take before a force cleanup ends it."""
+def stuck_timeout(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
+    """Return how long the claim's startup may take before it is failed as stuck."""
     return timedelta(
         seconds=settings.stuck_threshold(
             claim.spec.max_node_provision_time, slot.spec.startup_timeout if slot else None

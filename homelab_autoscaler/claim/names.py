@@ -1,6 +1,6 @@
-"""Names of claims, and of everything whose name is limited: deterministic, so that a repeat finds the first try.
+"""Deterministic names, label values and provider IDs for claims and Jobs.
 
-Source: model sections 2 (shortening) and 9 (instance ids; one live claim per slot, by construction).
+Because names are deterministic, a retried create finds the object from the first try instead of duplicating it.
 """
 
 from __future__ import annotations
@@ -17,75 +17,76 @@ if TYPE_CHECKING:
 
 LABEL_VALUE_LIMIT: Final = 63
 JOB_NAME_LIMIT: Final = 63
-"""A Job's name becomes the value of a label on its pods."""
-_SUFFIX: Final = 8
+"""Kubernetes copies a Job's name into a label on its pods, so the limit for label values applies."""
+_SUFFIX_LENGTH: Final = 8
 
 
 def claim_name(slot_name: str, slot_uid: str, last_claim_uid: str) -> str:
-    """The one name that the slot's next claim can have: `<slot>-<8 hex>`.
+    """Return the name of a slot's next claim: `<slot>-<8 hex digits>`.
 
-    Two creators that have seen the same digest ask for the same name, so the API server admits one of them. The slot's
-    uid is part of it: a slot that is deleted and made again does not inherit names.
+    Two creators that saw the same last claim choose the same name, so the API server accepts only one of them. The hash
+    includes the slot's UID, so a recreated slot does not reuse names.
     """
-    return f"{slot_name}-{hashlib.sha256(f'{slot_uid}/{last_claim_uid}'.encode()).hexdigest()[:_SUFFIX]}"
+    return f"{slot_name}-{hashlib.sha256(f'{slot_uid}/{last_claim_uid}'.encode()).hexdigest()[:_SUFFIX_LENGTH]}"
 
 
-def claim_name_of(slot: Node) -> str:
-    """`claim_name` for the slot as it was read."""
-    last = slot.status.last_claim
-    return claim_name(slot.name, slot.uid, last.uid if last else "")
+def next_claim_name(slot: Node) -> str:
+    """Return `claim_name` for the slot's current status."""
+    last_claim = slot.status.last_claim
+    return claim_name(slot.name, slot.uid, last_claim.uid if last_claim else "")
 
 
-def shortened(text: str, uid: str, limit: int) -> str:
-    """`text` if it fits into `limit` characters, else its beginning, a dash and 8 hex digits of `uid`.
+def truncate_name(text: str, uid: str, limit: int) -> str:
+    """Return `text` if it fits in `limit` characters, or else a prefix, a dash and 8 hex digits of `uid`.
 
-    Two long names with one beginning stay apart, since their objects' uids differ. The result ends with a letter or a
-    digit, as label values and names must.
+    The suffix keeps long names with a common prefix distinct. A truncated name ends in a letter or digit, as Kubernetes
+    requires of names and label values.
     """
     if len(text) <= limit:
         return text
-    digits = re.sub(r"[^0-9a-f]", "", uid.lower())[:_SUFFIX]
-    if len(digits) < _SUFFIX:  # not a uid as the API server makes them
-        digits = hashlib.sha256(uid.encode()).hexdigest()[:_SUFFIX]
-    return f"{text[: limit - _SUFFIX - 1].rstrip('-._')}-{digits}"
+    digits = re.sub(r"[^0-9a-f]", "", uid.lower())[:_SUFFIX_LENGTH]
+    if len(digits) < _SUFFIX_LENGTH:  # The UID is not a UUID.
+        digits = hashlib.sha256(uid.encode()).hexdigest()[:_SUFFIX_LENGTH]
+    return f"{text[: limit - _SUFFIX_LENGTH - 1].rstrip('-._')}-{digits}"
 
 
 def label_value(name: str, uid: str) -> str:
-    """An object's name as a label value: labels are shorter than names may be."""
-    return shortened(name, uid, LABEL_VALUE_LIMIT)
+    """Return an object's name, truncated to fit in a label value."""
+    return truncate_name(name, uid, LABEL_VALUE_LIMIT)
 
 
 def job_name(base: str, suffix: str, uid: str) -> str:
-    """`<base>-<suffix>`, its base shortened so that the whole fits; `uid` is that of the object named `base`."""
-    return f"{shortened(base, uid, JOB_NAME_LIMIT - len(suffix) - 1)}-{suffix}"
+    """Return `<base>-<suffix>`, truncating `base` to fit. `uid` is the UID of the object named `base`."""
+    return f"{truncate_name(base, uid, JOB_NAME_LIMIT - len(suffix) - 1)}-{suffix}"
 
 
 def slot_labels(slot: Node) -> dict[str, str]:
-    """Labels that tell people which slot and pool an object is about. Nothing reads them to decide."""
+    """Return the labels that identify an object's slot and pool. They are informational only."""
     group = {names.LABEL_GROUP: slot.group} if slot.group else {}
     return {**group, names.LABEL_NODE: label_value(slot.name, slot.uid)}
 
 
-def placeholder_id(claim: NodeClaim) -> str:
-    """The instance id of a claim whose machine has no node with a providerID yet: `homelab://<ns>/<slot>/<uid>`.
+def claim_provider_id(claim: NodeClaim) -> str:
+    """Return the claim's provider ID: `homelab://<namespace>/<slot>/<claim uid>`.
 
-    It is also what we stamp as the node's providerID, so that the id stays. Unique over all groups and never reused.
+    It is the instance ID until the machine's node has a providerID. The operator writes the same value to a node that
+    has none, so the ID does not change. It is unique across pools and never reused.
     """
     return f"{names.PROVIDER_ID_SCHEME}{claim.namespace}/{claim.slot_name}/{claim.uid}"
 
 
 @dataclass(frozen=True, slots=True)
-class Placeholder:
-    """What a placeholder id says."""
+class ClaimProviderId:
+    """The parts of a provider ID created by `claim_provider_id`."""
 
     namespace: str
     slot: str
     claim_uid: str
 
 
-def read_placeholder(text: str) -> Placeholder | None:
-    """Take a placeholder id apart; None if the text is not one of ours."""
+def parse_claim_provider_id(text: str) -> ClaimProviderId | None:
+    """Parse an ID created by `claim_provider_id`. Return None for any other string."""
     if not text.startswith(names.PROVIDER_ID_SCHEME):
         return None
     parts = text.removeprefix(names.PROVIDER_ID_SCHEME).split("/")
-    return Placeholder(*parts) if len(parts) == 3 and all(parts) else None
+    return ClaimProviderId(*parts) if len(parts) == 3 and all(parts) else None

@@ -1,4 +1,5 @@
-"""The command line: one file per command.
+"""The `homelab-autoscaler` command line.
 
-What a command needs is imported when it runs, so that `manager` stays small.
+Start with `app.py`, which lists the commands. `commands/` implements them, `manager/` starts the operator, and
+`output/` formats tables and times. Commands are imported on demand, so that each process loads only what it needs.
 """

@@ -1,4 +1,4 @@
-"""`homelab-autoscaler` and `python -m homelab_autoscaler.cli`."""
+"""Entry point of `homelab-autoscaler` and `python -m homelab_autoscaler.cli`."""
 
 from __future__ import annotations
 
@@ -7,42 +7,49 @@ import sys
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the command line.
+    """Run the command line and return the exit code (see `ExitCode`).
 
     Args:
-        arguments: instead of the process's own.
-
-    Returns:
-        The exit code, see `failure.ExitCode`.
+        arguments: The arguments without the program name. Defaults to those of the process.
     """
-    words = sys.argv[1:] if arguments is None else arguments
-    if words[:1] == ["agent"]:  # it shares a machine with somebody's game: nothing of the other commands is loaded
-        from homelab_autoscaler.cli.agent import main as agent  # noqa: PLC0415
+    argv = sys.argv[1:] if arguments is None else arguments
+    # The agent runs on a user's workstation and must stay small, so it bypasses Typer and the other commands.
+    if argv[:1] == ["agent"]:
+        from homelab_autoscaler.cli.commands.agent import main as agent  # noqa: PLC0415
 
-        return agent(words[1:])
-    if words[:2] in (["power", "run"], ["power", "probe"]):
-        # A machine waits for this Job: no command line is built for it.
+        return agent(argv[1:])
+    if argv[:2] in (["power", "run"], ["power", "probe"]):
+        # These two commands run in power Jobs. They bypass Typer so that the machine is not kept waiting.
         from homelab_autoscaler.power.run import main as power_run  # noqa: PLC0415
 
-        return power_run(os.environ, asks=words[1] == "probe")
-    return _for_people(arguments)
+        return power_run(os.environ, query_only=argv[1] == "probe")
+    return _run_typer_app(arguments)
 
 
-def _for_people(arguments: list[str] | None) -> int:
-    """Every other command."""
-    from homelab_autoscaler.cli.app import app  # noqa: PLC0415 - a broken terminal should still see a message
-    from homelab_autoscaler.cli.failure import CommandError, ExitCode  # noqa: PLC0415
+def _run_typer_app(arguments: list[str] | None) -> int:
+    """Run a Typer command and convert its exceptions to an exit code."""
+    from homelab_autoscaler.cli.app import app  # noqa: PLC0415 - the fast paths above must not import Typer
+    from homelab_autoscaler.cli.errors import (  # noqa: PLC0415 - keeps startup fast
+        CommandError,
+        ExitCode,
+    )
 
     try:
         app(args=arguments, standalone_mode=True)
-    except SystemExit as end:
-        return end.code if isinstance(end.code, int) else ExitCode.OK if end.code is None else ExitCode.FAILED
+    except SystemExit as exit_request:
+        return (
+            exit_request.code
+            if isinstance(exit_request.code, int)
+            else ExitCode.OK
+            if exit_request.code is None
+            else ExitCode.FAILED
+        )
     except CommandError as error:
-        print(f"homelab-autoscaler: {error}", file=sys.stderr)  # noqa: T201 - a command line
+        print(f"homelab-autoscaler: {error}", file=sys.stderr)  # noqa: T201 - CLI output
         return error.code
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
-    except BrokenPipeError:  # somebody closed the pager
+    except BrokenPipeError:  # The reader of the output has exited, for example a pager.
         sys.stderr.close()
         return ExitCode.OK
     return ExitCode.OK

@@ -1,4 +1,7 @@
-"""The executable and its commands. A module is imported when its command is asked for: `manager` stays small."""
+"""The root Typer application and the table of commands.
+
+A command's module is imported only when that command runs. This keeps `--help` fast and the operator's memory use low.
+"""
 
 from __future__ import annotations
 
@@ -12,87 +15,105 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 
-class Entry(NamedTuple):
-    """A command's module, and its line in the list of commands."""
+class CommandEntry(NamedTuple):
+    """Where a command is defined, and how `--help` summarizes it.
+
+    Attributes:
+        module: The module path, relative to this package.
+        summary: The command's line in the list of commands.
+        attribute: The name of the command's Typer app in that module.
+    """
 
     module: str
     summary: str
+    attribute: str = "app"
 
 
 COMMANDS: Final = {
-    "demo": Entry("demo", "See the operator work on simulated machines, without a cluster."),
-    "status": Entry("status", "Show what every machine does, and why."),
-    "explain": Entry("explain", "Show what one slot waits for, and what you can do."),
-    "dashboard": Entry("dashboard", "Serve the page on this computer."),
-    "energy": Entry("energy", "Show hours on, kWh, cost and savings."),
-    "doctor": Entry("doctor", "Look for what would keep machines from being switched."),
-    "rehearse": Entry("rehearse", "Switch a machine both ways, and time it."),
-    "claim": Entry("claim", "Ask for a machine: it is switched on."),
-    "unclaim": Entry("unclaim", "Withdraw a claim: its machine goes off."),
-    "freeze": Entry("freeze", "Leave the machines of a pool as they are for a while."),
-    "thaw": Entry("thaw", "End the freeze of a pool."),
-    "reclaim": Entry("reclaim", "Take a machine out of its pool, and leave it on."),
-    "return": Entry("give_back", "Give a machine back to its pool."),
-    "schedule": Entry("schedule", "Draw the coming days of a machine that serves by the clock."),
-    "power": Entry("power", "Look at how machines are switched."),
-    "manager": Entry("manager", "Run the operator itself."),
-    "sandbox": Entry("sandbox", "Run a small control plane with simulated machines."),
-    "manifests": Entry("manifests", "Print what a cluster needs."),
-    "uninstall-check": Entry("uninstall_check", "Say whether the manager can be uninstalled."),
-    "version": Entry("version", "Print the version of this program."),
+    "demo": CommandEntry("commands.demo", "See the operator work on simulated machines, without a cluster."),
+    "status": CommandEntry("commands.status", "Show what every machine does, and why."),
+    "explain": CommandEntry("commands.explain", "Show what one slot waits for, and what you can do."),
+    "dashboard": CommandEntry("commands.dashboard", "Serve the page on this computer."),
+    "energy": CommandEntry("commands.energy", "Show hours on, kWh, cost and savings."),
+    "doctor": CommandEntry("commands.doctor", "Look for what would keep machines from being switched."),
+    "rehearse": CommandEntry("commands.rehearse", "Switch a machine both ways, and time it."),
+    "claim": CommandEntry("commands.claim", "Ask for a machine: it is switched on."),
+    "unclaim": CommandEntry("commands.claim", "Withdraw a claim: its machine goes off.", "unclaim_app"),
+    "freeze": CommandEntry("commands.freeze", "Leave the machines of a pool as they are for a while."),
+    "thaw": CommandEntry("commands.freeze", "End the freeze of a pool.", "thaw_app"),
+    "reclaim": CommandEntry("commands.reclaim", "Take a machine out of its pool, and leave it on."),
+    "return": CommandEntry("commands.reclaim", "Give a machine back to its pool.", "return_app"),
+    "schedule": CommandEntry("commands.schedule", "Draw the coming days of a machine that serves by the clock."),
+    "power": CommandEntry("commands.power", "Look at how machines are switched."),
+    "manager": CommandEntry("commands.manager", "Run the operator itself."),
+    "sandbox": CommandEntry("commands.sandbox", "Run a small control plane with simulated machines."),
+    "manifests": CommandEntry("commands.manifests", "Print what a cluster needs."),
+    "uninstall-check": CommandEntry("commands.uninstall_check", "Say whether the manager can be uninstalled."),
+    "version": CommandEntry("commands.version", "Print the version of this program."),
 }
-"""By name, in the order in which `--help` shows them. Each module has an `app`."""
+"""The Typer commands by name, in the order in which `--help` lists them."""
 
-PLAIN: Final = {"agent": Entry("agent", "Notice when a machine's owner needs it, and ask for it on its node.")}
-"""The same for commands that also start without any of this; each module has a `main(arguments)`."""
+STANDALONE_COMMANDS: Final = {
+    "agent": CommandEntry("commands.agent", "Notice when a machine's owner needs it, and ask for it on its node.")
+}
+"""Commands that must be able to start without Typer. Each module has a `main(arguments)` function."""
 
 
-class LazyCommands(TyperGroup):
-    """Finds commands by name and imports nothing else."""
+class LazyCommandGroup(TyperGroup):
+    """A command group that imports a command's module on first use."""
 
     def list_commands(self, ctx: Any) -> list[str]:
-        """All names."""
+        """Return the names of all commands."""
         del ctx
-        return [*COMMANDS, *PLAIN]
+        return [*COMMANDS, *STANDALONE_COMMANDS]
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
-        """The command of that name, None if there is none."""
+        """Import and return the named command, or None if it does not exist."""
         del ctx
-        entry = COMMANDS.get(cmd_name) or PLAIN.get(cmd_name)
+        entry = COMMANDS.get(cmd_name) or STANDALONE_COMMANDS.get(cmd_name)
         if entry is None:
             return None
-        found = importlib.import_module(f"homelab_autoscaler.cli.{entry.module}")
-        command = typer.main.get_command(_plain(found, entry.summary) if cmd_name in PLAIN else found.app)
+        module = importlib.import_module(f"homelab_autoscaler.cli.{entry.module}")
+        command = typer.main.get_command(
+            _passthrough_app(module, entry.summary)
+            if cmd_name in STANDALONE_COMMANDS
+            else getattr(module, entry.attribute)
+        )
         command.name = cmd_name
         return command
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        """The list of commands, for which none is imported."""
-        listed = [TyperCommand(name, help=entry.summary) for name, entry in (COMMANDS | PLAIN).items()]
-        overview = TyperGroup(name=self.name, commands=listed, help=self.help, rich_markup_mode=self.rich_markup_mode)
+        """Print the list of commands without importing any of them."""
+        placeholders = [
+            TyperCommand(name, help=entry.summary) for name, entry in (COMMANDS | STANDALONE_COMMANDS).items()
+        ]
+        overview = TyperGroup(
+            name=self.name, commands=placeholders, help=self.help, rich_markup_mode=self.rich_markup_mode
+        )
         overview.format_help(ctx, formatter)
 
 
 app = typer.Typer(
     name="homelab-autoscaler",
-    cls=LazyCommands,
+    cls=LazyCommandGroup,
     help="Power physical machines on and off for Cluster Autoscaler. A machine is wanted exactly while a live "
     "NodeClaim names its slot.",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode="markdown",
-    pretty_exceptions_enable=False,  # errors of people are CommandErrors; defects deserve a whole traceback
+    # User errors are raised as CommandError. Anything else is a bug and should print a complete traceback.
+    pretty_exceptions_enable=False,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
 
 
 @app.callback()
 def _root() -> None:
-    """Makes it a group without commands of its own."""
+    """Make Typer treat the app as a group, although no command is registered on it directly."""
 
 
-def single(function: Callable[..., None]) -> typer.Typer:
-    """An app of one command, as each module offers it."""
+def single_command_app(function: Callable[..., None]) -> typer.Typer:
+    """Return a Typer app that runs `function` as its only command."""
     command = typer.Typer(
         add_completion=False, rich_markup_mode="markdown", context_settings={"help_option_names": ["-h", "--help"]}
     )
@@ -100,8 +121,8 @@ def single(function: Callable[..., None]) -> typer.Typer:
     return command
 
 
-def _plain(module: Any, summary: str) -> typer.Typer:
-    """A command that reads its arguments itself."""
+def _passthrough_app(module: Any, summary: str) -> typer.Typer:
+    """Return a Typer app that passes all arguments, unparsed, to `module.main`."""
     command = typer.Typer(add_completion=False)
     settings = {"allow_extra_args": True, "ignore_unknown_options": True, "help_option_names": []}
 

@@ -1,4 +1,4 @@
-"""Structured logs: readable lines on a terminal, one JSON object per line everywhere else."""
+"""Logging setup: readable lines on a terminal, and one JSON object per line elsewhere."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import structlog
 
 
 class LogFormat(StrEnum):
-    """How log lines look."""
+    """The format of log lines."""
 
     AUTO = "auto"
     CONSOLE = "console"
@@ -18,7 +18,7 @@ class LogFormat(StrEnum):
 
 
 class LogLevel(StrEnum):
-    """From which importance on something is logged."""
+    """The minimum severity that is logged."""
 
     DEBUG = "debug"
     INFO = "info"
@@ -26,16 +26,16 @@ class LogLevel(StrEnum):
     ERROR = "error"
 
 
-def configure_logs(level: LogLevel = LogLevel.INFO, style: LogFormat = LogFormat.AUTO) -> None:
+def configure_logs(level: LogLevel = LogLevel.INFO, log_format: LogFormat = LogFormat.AUTO) -> None:
     """Send the logs of this process to stderr.
 
     Args:
-        level: what is less important is dropped before it is formatted.
-        style: AUTO is CONSOLE on a terminal and JSON else.
+        level: Messages below this severity are dropped before they are formatted.
+        log_format: AUTO selects CONSOLE on a terminal and JSON otherwise.
     """
-    console = style is LogFormat.CONSOLE or (style is LogFormat.AUTO and sys.stderr.isatty())
-    number = getattr(logging, level.value.upper())
-    render: list[structlog.types.Processor] = (
+    console = log_format is LogFormat.CONSOLE or (log_format is LogFormat.AUTO and sys.stderr.isatty())
+    level_number = getattr(logging, level.value.upper())
+    renderers: list[structlog.types.Processor] = (
         [structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty(), exception_formatter=structlog.dev.plain_traceback)]
         if console
         else [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
@@ -45,13 +45,13 @@ def configure_logs(level: LogLevel = LogLevel.INFO, style: LogFormat = LogFormat
             structlog.contextvars.merge_contextvars,
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="%H:%M:%S.%f" if console else "iso", utc=not console, key="time"),
-            *render,
+            *renderers,
         ],
-        wrapper_class=structlog.make_filtering_bound_logger(number),
+        wrapper_class=structlog.make_filtering_bound_logger(level_number),
         logger_factory=structlog.PrintLoggerFactory(file=sys.stderr),
         cache_logger_on_first_use=True,
     )
-    # Libraries that use the standard library's logging: their warnings matter, their chatter does not.
+    # Some libraries use the standard logging module. Keep only their warnings and errors.
     logging.basicConfig(
-        stream=sys.stderr, level=max(number, logging.WARNING), format="%(levelname)s %(name)s: %(message)s"
+        stream=sys.stderr, level=max(level_number, logging.WARNING), format="%(levelname)s %(name)s: %(message)s"
     )

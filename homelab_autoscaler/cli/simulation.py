@@ -1,21 +1,21 @@
-"""What `demo` and `sandbox` run is not part of the operator: a distribution of its own, found by its name."""
+"""Loads the optional `homelab_simulation` package, which the `demo` and `sandbox` commands need."""
 
 from __future__ import annotations
 
 import importlib
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.cli.errors import CommandError
 
 if TYPE_CHECKING:
     from types import ModuleType
 
 
-def simulation(module: str) -> ModuleType:
-    """A module of `homelab_simulation`.
+def import_simulation(module: str) -> ModuleType:
+    """Import and return a module of `homelab_simulation`.
 
     Raises:
-        CommandError: it, or something that it needs, is not installed.
+        CommandError: The package or one of its dependencies is not installed.
     """
     try:
         return importlib.import_module(f"homelab_simulation.{module}")

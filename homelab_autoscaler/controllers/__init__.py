@@ -1,4 +1,6 @@
-"""Controllers: thin reconcilers that read a scope, ask `phase`, and drive `lifecycle` and `claim`.
+"""The operator's controllers.
 
-`assemble` is the single list of everything that runs; start reading there.
+A reconciler typically reads a snapshot of a slot, evaluates the decision table in `phase`, and acts through `lifecycle`
+and `claim`. Start with `setup`, which registers every controller. Then read `slot.controller`, which powers machines on
+and off, and `claim`, which finishes claims.
 """

@@ -1,11 +1,9 @@
-"""The claim controller: how a request ends, and what is kept of it.
+"""The claim controller: fails or completes claims, removes their finalizer and deletes old ones.
 
-One pass over a claim is a list of small steps, each of which decides from the present objects and either moves the
-claim or lets the next step look. Power commands are not its business: a claim that ended is what makes the slot
-controller switch the machine off. Source: state management, "Claim phases", "Deadlines and attempts", "A ready claim
-whose machine is gone", "Collection"; model sections 4 and 6 (Claim end).
+This controller sends no power commands. The slot controller powers a machine off when its claim is deleted or has
+finished. The order of the checks matters, because the first one that applies determines how the claim ends.
 
-The steps are one file: which end a claim comes to is decided by their order.
+See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -17,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import (
     ClaimCondition,
@@ -29,36 +27,43 @@ from homelab_api.v2alpha1 import (
     Reason,
     SlotCondition,
 )
-from homelab_autoscaler.claim.attempts import digest, seed_attempt, undigested
-from homelab_autoscaler.claim.deadlines import boot_window, expired, in_boot_window, overdue
-from homelab_autoscaler.claim.debt import settles
-from homelab_autoscaler.claim.ends import end_reason
-from homelab_autoscaler.claim.job_identity import asked_by
-from homelab_autoscaler.claim.owner_request import asked_in_return
-from homelab_autoscaler.claim.recorder import holds
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-from homelab_autoscaler.claim.standstill import keep_time
-from homelab_autoscaler.controllers import slot_checks
-from homelab_autoscaler.controllers.slot_account import write_metadata
-from homelab_autoscaler.lifecycle import owed, words
-from homelab_autoscaler.lifecycle.pool import held_until, last_gone, pool_claims, silent_since, stragglers, suspicion
-from homelab_autoscaler.lifecycle.pulse import Pulse
-from homelab_autoscaler.lifecycle.refusals import Place
-from homelab_autoscaler.lifecycle.scope import ended_at
-from homelab_autoscaler.lifecycle.scopes import INDEX_GROUP, INDEX_NODE_NAME
-from homelab_autoscaler.phase import going, may_release
+from homelab_autoscaler.claim.attempts import needs_summary, next_attempt, summarize_claim
+from homelab_autoscaler.claim.deadlines import boot_window, is_expired, is_past_deadline
+from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
+from homelab_autoscaler.lifecycle import pending_shutdown
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
+    delayed_until,
+    detect_mass_failure,
+    detect_partial_recovery,
+    heartbeat_lost_at,
+    last_machine_gone_at,
+    pool_claims,
+)
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_NODE_NAME
+from homelab_autoscaler.phase import can_finalize_claim, describe_deletion
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
+from homelab_autoscaler.slot.freeze import updated_claim_pause
+from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_shutdown
+from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.claim.create import ClaimFactory
-    from homelab_autoscaler.claim.recorder import ClaimRecorder
-    from homelab_autoscaler.controllers.slot_conditions import SlotConditions
-    from homelab_autoscaler.lifecycle.farewell import NodeFarewell
-    from homelab_autoscaler.lifecycle.lock import Locks
-    from homelab_autoscaler.lifecycle.refusals import Refusals
-    from homelab_autoscaler.lifecycle.scope import SlotScope
-    from homelab_autoscaler.lifecycle.scopes import CachedScopes
+    from homelab_autoscaler.claim.status import ClaimStatusWriter
+    from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
+    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
+    from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Clock, Lister, Request
     from homelab_autoscaler.settings import Settings
@@ -67,7 +72,7 @@ log = structlog.get_logger(__name__)
 
 
 class ClaimReconciler:
-    """Reconciles `NodeClaim`."""
+    """Reconciles NodeClaims."""
 
     def __init__(
         self,
@@ -75,396 +80,451 @@ class ClaimReconciler:
         client: Client,
         clock: Clock,
         settings: Settings,
-        scopes: CachedScopes,
+        snapshots: CachedSnapshotReader,
         claims: Lister[NodeClaim],
         slots: Lister[Node],
-        claim_recorder: ClaimRecorder,
+        claim_status: ClaimStatusWriter,
         factory: ClaimFactory,
-        slot_conditions: SlotConditions,
-        farewell: NodeFarewell,
+        slot_conditions: SlotConditionWriter,
+        node_deleter: NodeDeleter,
         policy: PodPolicy,
-        refusals: Refusals,
-        locks: Locks,
+        denials: ApiDenials,
+        locks: SlotLocks,
     ) -> None:
         self._client = client
         self._clock = clock
         self._settings = settings
-        self._scopes = scopes
+        self._snapshots = snapshots
         self._claims = claims
         self._slots = slots
-        self._recorder = claim_recorder
+        self._claim_status = claim_status
         self._factory = factory
         self._slot_conditions = slot_conditions
-        self._farewell = farewell
+        self._node_deleter = node_deleter
         self._policy = policy
-        self._refusals = refusals
+        self._denials = denials
         self._locks = locks
 
     def reconcile(self, request: Request) -> Result:
-        """One pass over a claim; see the module."""
+        """Reconcile one claim."""
         claim = self._claims.get(request.name, request.namespace)
         if claim is None:
             return Result()
-        scope = self._scopes.read(claim.namespace, claim.slot_name)
+        snapshot = self._snapshots.read(claim.namespace, claim.slot_name)
         now = self._clock.now()
-        if scope is None:
-            again = self._without_slot(claim, now)
-        elif claim.spec.too_new and claim.wants_machine and not (scope.reclaim or scope.slot.marked):
-            again = None  # What would end it may be what cannot be read. Its slot says so.
-        elif claim.live:
-            again = self._before_expiry(claim, self._live(scope, claim), now)
+        if snapshot is None:
+            requeue_at = self._reconcile_without_slot(claim, now)
+        elif claim.spec.unsupported_reason and claim.wants_machine and not (snapshot.reclaim or snapshot.slot.deleting):
+            # Leave the claim alone, because the fields that this version cannot read may affect how it ends. The slot
+            # reports the problem.
+            requeue_at = None
+        elif claim.active:
+            requeue_at = self._requeue_by_expiry(claim, self._reconcile_active(snapshot, claim), now)
         else:
-            again = self._ended(scope, claim)
-        if again is None:
+            requeue_at = self._reconcile_finished(snapshot, claim)
+        if requeue_at is None:
             return Result(requeue_after=self._settings.idle_resync)
-        return Result(requeue_after=max(0.01, (again - now).total_seconds()))
+        return Result(requeue_after=max(0.01, (requeue_at - now).total_seconds()))
 
-    # --- live ---------------------------------------------------------------------------------------------------
-
-    def _live(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """Steps for a live claim, in their order of precedence. Returns when the next look is due."""
-        ended = self._overruled(scope, claim)
-        if ended is not None:
-            self._recorder.fail(claim, *ended)
+    def _reconcile_active(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
+        failure = self._find_immediate_failure(snapshot, claim)
+        if failure is not None:
+            self._claim_status.fail(claim, *failure)
             return None
-        if claim.marked:
-            return self._reverse(scope, claim)
+        if claim.deleting:
+            return self._reconcile_deleting(snapshot, claim)
         if claim.status.attempt == 0:
-            claim = self._seed(scope, claim)
-        if _stripped(scope, claim):
-            return self._restore(claim, scope.now)
-        claim = self._keep_time(scope, claim)
-        if expired(claim, scope.now):
+            claim = self._assign_attempt(snapshot, claim)
+        if _is_finalizer_missing(snapshot, claim):
+            return self._restore_finalizer(claim, snapshot.now)
+        claim = self._pause_during_freeze(snapshot, claim)
+        if is_expired(claim, snapshot.now):
             self._expire(claim)
             return None
-        claim = self._recorder.observe(claim)
+        claim = self._claim_status.update_observed_generation(claim)
         if claim.phase is ClaimPhase.READY:
-            if holds(claim, ClaimCondition.NO_DEADLINE):
-                claim = self._recorder.conditions(claim, _BOOT_OVER)
-            return self._watch_machine(scope, self._recorder.clear_deadline(claim))
-        if not self._end_boot(scope, claim):
-            self._say_deadline(claim)
+            if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
+                claim = self._claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
+            return self._check_heartbeat(snapshot, self._claim_status.clear_deadline(claim))
+        if not self._enforce_startup_limits(snapshot, claim):
+            self._update_no_deadline_condition(claim)
         return claim.spec.deadline_at
 
-    def _say_deadline(self, claim: NodeClaim) -> None:
-        """NoDeadline: that nothing ends a boot which never starts."""
+    def _update_no_deadline_condition(self, claim: NodeClaim) -> None:
+        """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
         if claim.spec.deadline_at is None:
-            self._recorder.conditions(claim, _NO_DEADLINE)
-        elif holds(claim, ClaimCondition.NO_DEADLINE):
-            self._recorder.conditions(claim, _DEADLINE_SET)
+            self._claim_status.set_conditions(claim, _NO_DEADLINE)
+        elif is_condition_true(claim, ClaimCondition.NO_DEADLINE):
+            self._claim_status.set_conditions(claim, _DEADLINE_SET)
 
-    def _before_expiry(self, claim: NodeClaim, again: datetime | None, now: datetime) -> datetime | None:
-        """The next look, no later than the instant at which the claim's time is over."""
-        until = claim.spec.expires_at
-        if until is None or until <= now or not claim.wants_machine:
-            return again
-        return min(until, again or now + timedelta(seconds=self._settings.idle_resync))
+    def _requeue_by_expiry(self, claim: NodeClaim, requeue_at: datetime | None, now: datetime) -> datetime | None:
+        """Bring the requeue time forward to the claim's expiry if that is earlier."""
+        expires_at = claim.spec.expires_at
+        if expires_at is None or expires_at <= now or not claim.wants_machine:
+            return requeue_at
+        return min(expires_at, requeue_at or now + timedelta(seconds=self._settings.idle_resync))
 
     def _expire(self, claim: NodeClaim) -> None:
-        """Its time is over: from here on everything is as if its owner had withdrawn it.
+        """End an expired claim as if its creator had released it.
 
-        One whose boot has not begun ends as it stands instead of being deleted: so it is known what became of it, and
-        a schedule does not take it for a machine that somebody sent away.
+        A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
+        schedule does not mistake it for a claim that a user deleted.
         """
         if claim.committed or claim.phase is not ClaimPhase.PENDING:
             self._factory.expire(claim)
             return
-        until = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
-        self._recorder.move(claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {until}: no boot had begun")
+        expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
+        self._claim_status.transition(
+            claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {expires_at}: no boot had begun"
+        )
 
-    def _keep_time(self, scope: SlotScope, claim: NodeClaim) -> NodeClaim:
-        """While nothing of the pool is switched the claim's time stands still: its deadline moves, in one write."""
-        kept = keep_time(claim, scope.group, scope.standstill, scope.now)
-        if kept is None:
+    def _pause_during_freeze(self, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+        """Record a freeze on the claim and move its deadline accordingly, in a single write."""
+        pause = updated_claim_pause(claim, snapshot.group, snapshot.freeze, snapshot.now)
+        if pause is None:
             return claim
         metadata = {
             "resourceVersion": claim.metadata.resource_version,
-            "annotations": {names.ANNOTATION_STOOD_STILL: kept.text()},
+            "annotations": {names.ANNOTATION_STOOD_STILL: pause.serialize()},
         }
         body: JsonObject = {"metadata": metadata}
-        if kept.deadline is not None and in_boot_window(claim):
-            body["spec"] = {"deadlineAt": format_time(kept.deadline)}
+        if pause.deadline is not None and claim.in_boot_window:
+            body["spec"] = {"deadlineAt": format_time(pause.deadline)}
         return self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 
-    def _restore(self, claim: NodeClaim, now: datetime) -> datetime:
-        """Somebody took the finalizer off a claim whose machine may be on: without it, a delete would be the end."""
+    def _restore_finalizer(self, claim: NodeClaim, now: datetime) -> datetime:
+        """Add a removed finalizer back. Without it, deleting the claim would not wait for the shutdown."""
         finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
         metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
-        log.warning("claim finalizer restored", claim=claim.name)
+        log.warning("restored the removed finalizer of a claim", claim=claim.name)
         self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
         return now
 
-    def _overruled(self, scope: SlotScope, claim: NodeClaim) -> tuple[Reason, str] | None:
-        """What ends a live claim whatever it is doing: a newer claim, the machine's owner, the slot's deletion."""
-        owner = scope.owner
-        if owner is not None and owner.uid != claim.uid:
-            return Reason.SUPERSEDED, f"claim {owner.name} is newer and owns slot {claim.slot_name}"
-        if scope.reclaim is not None and not scope.returning:
-            why = scope.reclaim.spec.reason or "no reason given"
-            return Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {why}"
-        if scope.slot.marked and not claim.marked:
+    def _find_immediate_failure(self, snapshot: SlotSnapshot, claim: NodeClaim) -> tuple[Reason, str] | None:
+        """Return the reason and message if the claim must fail now, or None.
+
+        The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid slot.
+        """
+        owning_claim = snapshot.owning_claim
+        if owning_claim is not None and owning_claim.uid != claim.uid:
+            return Reason.SUPERSEDED, f"claim {owning_claim.name} is newer and owns slot {claim.slot_name}"
+        if snapshot.reclaim is not None and not snapshot.is_returning:
+            reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
+            return Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reclaim_reason}"
+        if snapshot.slot.deleting and not claim.deleting:
             return Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted"
         if claim.phase is ClaimPhase.PENDING and not claim.committed:
-            namesakes = self._slots.by_index(INDEX_NODE_NAME, scope.slot.spec.kubernetes_node_name)
-            fault = slot_checks.problem(scope, namesakes, self._policy)
-            if fault is not None and fault.type == SlotCondition.INVALID_SLOT:
-                return Reason.INVALID_SLOT, fault.message
+            node_slots = self._slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+            config_error = conditions.find_config_error(snapshot, node_slots, self._policy)
+            if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
+                return Reason.INVALID_SLOT, config_error.message
         return None
 
-    def _seed(self, scope: SlotScope, claim: NodeClaim) -> NodeClaim:
-        """Stamp the attempt, after every ended claim of the slot was digested: the number counts from their streak."""
-        slot = scope.slot
-        for ended in sorted(_undigested(scope), key=lambda entry: entry.status.finished_at or scope.now):
-            slot = self._digest(slot, ended)
-        last = slot.status.last_claim
-        return self._recorder.seed(claim, seed_attempt(last, claim.spec.call, scope.now, self._settings))
+    def _assign_attempt(self, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+        """Set the attempt number. Summarize finished claims first, because it continues their failure streak."""
+        slot = snapshot.slot
+        for finished in sorted(
+            _claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now
+        ):
+            slot = self._record_summary(slot, finished)
+        last_claim = slot.status.last_claim
+        return self._claim_status.set_attempt(
+            claim, next_attempt(last_claim, claim.spec.call, snapshot.now, self._settings)
+        )
 
-    def _end_boot(self, scope: SlotScope, claim: NodeClaim) -> bool:
+    def _enforce_startup_limits(self, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+        """Fail the claim if it exceeded the attempt limit or its deadline. Return True if it was failed."""
         if claim.phase is ClaimPhase.PENDING and claim.status.attempt > self._settings.max_attempts:
-            text = f"{self._settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
-            self._recorder.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, text)
+            message = f"{self._settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
+            self._claim_status.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, message)
             return True
-        if overdue(claim, scope.now):
-            since = claim.spec.requested_at or claim.metadata.creation_timestamp or scope.now
-            refused = self._refusals.text(Place(*scope.key))
-            text = f"not ready {format_duration(scope.now - since)} after it was requested"
-            lock = self._held_by_lock(scope, claim)
-            if lock:
-                self._recorder.fail(claim, Reason.SLOT_LOCKED, f"{text}: {lock}")
+        if is_past_deadline(claim, snapshot.now):
+            requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
+            denial_message = self._denials.summary(SlotKey(*snapshot.key))
+            message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
+            lock_message = self._describe_delaying_lock(snapshot, claim)
+            if lock_message:
+                self._claim_status.fail(claim, Reason.SLOT_LOCKED, f"{message}: {lock_message}")
                 return True
-            text = f"{text}: {refused}" if refused else text
-            if holds(claim, ClaimCondition.JOB_LOST):
-                text += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
-            leaving = going(scope.node) if scope.node is not None else None
-            text += f": {leaving}" if leaving else ""
-            self._recorder.fail(claim, Reason.DEADLINE_EXCEEDED, text)
+            message = f"{message}: {denial_message}" if denial_message else message
+            if is_condition_true(claim, ClaimCondition.JOB_LOST):
+                message += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
+            deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
+            message += f": {deletion_message}" if deletion_message else ""
+            self._claim_status.fail(claim, Reason.DEADLINE_EXCEEDED, message)
             return True
         return False
 
-    def _held_by_lock(self, scope: SlotScope, claim: NodeClaim) -> str:
-        """The lock that took this boot's time; "" if none did, or the boot had all the time that a boot needs."""
-        binding = self._locks.binding(scope.slot)
-        if claim.phase is ClaimPhase.PENDING and not claim.committed and binding is not None:
-            return str(binding)
-        wait, deadline = claim.condition(ClaimCondition.LOCKED), claim.spec.deadline_at
-        if wait is None or wait.last_transition_time is None or deadline is None or wait.status == "True":
-            return wait.message if wait is not None and wait.status == "True" else ""
-        needs = self._settings.boot_budget - self._settings.deadline_slack
-        return "" if deadline - wait.last_transition_time >= timedelta(seconds=needs) else wait.message
+    def _describe_delaying_lock(self, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
+        """Describe the lock that made the startup miss its deadline, or return "" if no lock is to blame.
 
-    def _watch_machine(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """A ready claim whose machine is silent: the condition's time is the clock, so no restart resets it.
-
-        A kubelet that says "not Ready" is no machine that is gone, however long it says so. While it is not known
-        which of the two it is, the clock neither starts nor stops, and nothing ends.
+        A lock that was released early enough to leave time for a full startup is not to blame.
         """
-        claim = self._say_speaks(scope, claim)
-        if scope.power is PowerState.ON and silent_since(claim) is None:
+        blocking_lock = self._locks.conflict(snapshot.slot)
+        if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
+            return str(blocking_lock)
+        locked, deadline = claim.condition(ClaimCondition.LOCKED), claim.spec.deadline_at
+        if locked is None or locked.last_transition_time is None or deadline is None or locked.status == "True":
+            return locked.message if locked is not None and locked.status == "True" else ""
+        startup_seconds = self._settings.boot_budget - self._settings.deadline_slack
+        return "" if deadline - locked.last_transition_time >= timedelta(seconds=startup_seconds) else locked.message
+
+    def _check_heartbeat(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Fail a ready claim as MachineGone once its heartbeat has been missing for one boot window.
+
+        The timer is the transition time of the MachineObservedOff condition, so it survives restarts. A kubelet that
+        reports NotReady is still running and never counts as gone. While it is unknown whether the kubelet is running,
+        the timer neither starts nor resets, and the claim does not fail.
+        """
+        claim = self._update_kubelet_alive_condition(snapshot, claim)
+        if snapshot.power is PowerState.ON and heartbeat_lost_at(claim) is None:
             return None
-        claim = self._say_silence(scope, claim)
-        poll = scope.now + timedelta(seconds=self._settings.monitor_poll)
-        since = silent_since(claim)
-        if since is None:
-            return None if scope.power is PowerState.ON else poll
-        until = scope.runs_from(since) + boot_window(claim, scope.slot, self._settings)
-        if scope.now < until:
-            return min(until, poll)
-        if scope.fell_silent is None:
-            return poll
-        held = self._mass_failure(scope, claim)
-        if held is not None:
-            return min(held, poll)
-        text = f"the machine was silent for {format_duration(scope.now - since)}: it is off, hung or cut off"
-        self._recorder.fail(claim, Reason.MACHINE_GONE, text)
+        claim = self._update_observed_off_condition(snapshot, claim)
+        next_poll = snapshot.now + timedelta(seconds=self._settings.monitor_poll)
+        lost_at = heartbeat_lost_at(claim)
+        if lost_at is None:
+            return None if snapshot.power is PowerState.ON else next_poll
+        grace_end = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, self._settings)
+        if snapshot.now < grace_end:
+            return min(grace_end, next_poll)
+        if snapshot.heartbeat_lost is None:
+            return next_poll
+        delay_end = self._mass_failure_delay(snapshot, claim)
+        if delay_end is not None:
+            return min(delay_end, next_poll)
+        message = f"the machine was silent for {format_duration(snapshot.now - lost_at)}: it is off, hung or cut off"
+        self._claim_status.fail(claim, Reason.MACHINE_GONE, message)
         return None
 
-    def _say_silence(self, scope: SlotScope, claim: NodeClaim) -> NodeClaim:
-        """MachineObservedOff: since when the machine is silent."""
-        silent, since = scope.fell_silent, silent_since(claim)
-        kind = ClaimCondition.MACHINE_OBSERVED_OFF
-        if silent is True and since is None:
-            return self._recorder.conditions(claim, condition(kind, True, "MachineSilent", words.of_scope(scope)))
-        if silent is False and since is not None:
-            return self._recorder.conditions(claim, condition(kind, False, "KubeletSpeaks", words.of_scope(scope)))
+    def _update_observed_off_condition(self, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+        """Update MachineObservedOff, whose transition time records when the heartbeat was lost."""
+        is_lost, lost_at = snapshot.heartbeat_lost, heartbeat_lost_at(claim)
+        condition_type = ClaimCondition.MACHINE_OBSERVED_OFF
+        if is_lost is True and lost_at is None:
+            return self._claim_status.set_conditions(
+                claim, new_condition(condition_type, True, "MachineSilent", wording.describe_power(snapshot))
+            )
+        if is_lost is False and lost_at is not None:
+            return self._claim_status.set_conditions(
+                claim, new_condition(condition_type, False, "KubeletSpeaks", wording.describe_power(snapshot))
+            )
         return claim
 
-    def _say_speaks(self, scope: SlotScope, claim: NodeClaim) -> NodeClaim:
-        """KubeletAlive: a machine that is on and not usable, in its kubelet's words."""
-        alive = scope.law_input().kubelet_alive
-        known = claim.condition(ClaimCondition.KUBELET_ALIVE)
-        if not alive and not holds(claim, ClaimCondition.KUBELET_ALIVE):
+    def _update_kubelet_alive_condition(self, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+        """Update KubeletAlive, which reports a running kubelet on a node that is not Ready."""
+        alive = snapshot.decision_input().kubelet_alive
+        existing = claim.condition(ClaimCondition.KUBELET_ALIVE)
+        if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
             return claim
-        text = words.steady(words.of_scope(scope), known.message if known else "")
-        return self._recorder.conditions(
-            claim, condition(ClaimCondition.KUBELET_ALIVE, alive, words.REASONS[words.known_of(scope)], text)
+        message = wording.stable_message(wording.describe_power(snapshot), existing.message if existing else "")
+        return self._claim_status.set_conditions(
+            claim,
+            new_condition(
+                ClaimCondition.KUBELET_ALIVE,
+                alive,
+                wording.POWER_REASONS[wording.power_from_snapshot(snapshot)],
+                message,
+            ),
         )
 
-    def _mass_failure(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        slots = self._slots.by_index(INDEX_GROUP, f"{scope.slot.namespace}/{scope.slot.group}")
+    def _mass_failure_delay(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Return the time until which a suspected mass failure delays failing this claim, or None."""
+        slots = self._slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
         pool = pool_claims(slots, self._claims)
-        waiting = sorted(entry.uid for entry in pool if entry.phase is ClaimPhase.READY and silent_since(entry))
+        waiting = sorted(entry.uid for entry in pool if entry.phase is ClaimPhase.READY and heartbeat_lost_at(entry))
         position = waiting.index(claim.uid) if claim.uid in waiting else 0
-        found = suspicion(pool, self._settings) or stragglers(pool, self._settings)
-        if found is not None:
-            # Its own grace begins when the pool's wait ends: both are one boot window, and side by side they would
-            # hold up nothing but the pace.
-            found = replace(found, until=found.until + boot_window(claim, scope.slot, self._settings))
-        return held_until(found, position, scope.now, self._settings, last=last_gone(pool))
+        suspected = detect_mass_failure(pool, self._settings) or detect_partial_recovery(pool, self._settings)
+        if suspected is not None:
+            # Start the claim's own grace period after the pool's delay. Both last one boot window, so running them
+            # concurrently would add almost no delay.
+            suspected = replace(suspected, until=suspected.until + boot_window(claim, snapshot.slot, self._settings))
+        return delayed_until(suspected, position, snapshot.now, self._settings, previous_at=last_machine_gone_at(pool))
 
-    # --- marked -------------------------------------------------------------------------------------------------
-
-    def _reverse(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """A deleted claim with a machine: it ends when the machine is confirmed off, or when a person says so."""
-        if self._abandoned(scope, claim):
-            self._end(claim, Reason.ABANDONED, "given up by hand: the machine may still be on")
+    def _reconcile_deleting(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down."""
+        if self._is_abandoned(snapshot, claim):
+            self._complete(claim, Reason.ABANDONED, "given up by hand: the machine may still be on")
             return None
-        running = any(asked_by(job, claim.uid) for job in scope.unfinished())
-        if not running and may_release(scope.law_input()):
-            self._end(claim, end_reason(claim), "")
+        has_running_job = any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs())
+        if not has_running_job and can_finalize_claim(snapshot.decision_input()):
+            self._complete(claim, end_reason(claim), "")
             return None
-        if not running and self._power_unknown(scope, claim):
-            doubt = words.unproven(scope.ledger)
-            self._unknown_power(scope, doubt)
-            self._end(claim, end_reason(claim), doubt, unknown=True)
+        if not has_running_job and self._is_shutdown_unprovable(snapshot, claim):
+            warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
+            self._report_power_unknown(snapshot, warning)
+            self._complete(claim, end_reason(claim), warning, power_unknown=True)
             return None
-        self._say_speaks(scope, claim)
-        return scope.now + timedelta(seconds=self._settings.finalizer_poll)
+        self._update_kubelet_alive_condition(snapshot, claim)
+        return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
 
-    def _end(self, claim: NodeClaim, reason: Reason, doubt: str, *, unknown: bool = False) -> None:
-        """The claim ends; `doubt` says why its machine may still be on, "" if it is confirmed off."""
-        told = "ConfirmedOff" if not doubt else (reason if reason is Reason.ABANDONED else "ShutdownUnproven")
-        said = [condition(ClaimCondition.MACHINE_OBSERVED_OFF, None if doubt else True, told, doubt)]
-        if unknown:
-            said.append(condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownUnproven", doubt))
-        self._recorder.move(claim, ClaimPhase.COMPLETED, reason, doubt, conditions=said)
+    def _complete(self, claim: NodeClaim, reason: Reason, warning: str, *, power_unknown: bool = False) -> None:
+        """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
+        condition_reason = (
+            "ConfirmedOff" if not warning else (reason if reason is Reason.ABANDONED else "ShutdownUnproven")
+        )
+        changes = [
+            new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None if warning else True, condition_reason, warning)
+        ]
+        if power_unknown:
+            changes.append(new_condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownUnproven", warning))
+        self._claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
 
-    def _abandoned(self, scope: SlotScope, claim: NodeClaim) -> bool:
-        said = (
+    def _is_abandoned(self, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+        abandoned_uids = (
             claim.metadata.annotations.get(names.ANNOTATION_ABANDON),
-            scope.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
+            snapshot.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
         )
-        return claim.uid in said or scope.slot.uid in said
+        return claim.uid in abandoned_uids or snapshot.slot.uid in abandoned_uids
 
-    def _power_unknown(self, scope: SlotScope, claim: NodeClaim) -> bool:
-        """Debt that cannot be paid: observed off, no living kubelet, and the shutdown attempts are spent.
+    def _is_shutdown_unprovable(self, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+        """Return whether to give up on a pending shutdown: no heartbeat, and no shutdown attempts left.
 
-        One attempt is enough for a machine that never came and where nobody was found.
+        One attempt is enough if the machine never came up and the shutdown Job could not reach it.
         """
-        if scope.power is PowerState.ON or scope.pulse not in {Pulse.SILENT, Pulse.MISSING} or not scope.owes(claim):
+        if (
+            snapshot.power is PowerState.ON
+            or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
+            or not snapshot.claim_needs_shutdown(claim)
+        ):
             return False
-        if scope.found_nobody(claim):
+        if snapshot.never_booted_and_unreachable(claim):
             return True
-        spent = claim.status.shutdown_attempts >= self._settings.max_attempts
-        settling = scope.shutdown_ended_at()
-        quiet = settling is None or scope.now >= settling + timedelta(seconds=self._settings.off_settle)
-        return spent and quiet
+        out_of_attempts = claim.status.shutdown_attempts >= self._settings.max_attempts
+        last_shutdown_end = snapshot.shutdown_ended_at()
+        has_settled = last_shutdown_end is None or snapshot.now >= last_shutdown_end + timedelta(
+            seconds=self._settings.off_settle
+        )
+        return out_of_attempts and has_settled
 
-    # --- ended --------------------------------------------------------------------------------------------------
-
-    def _ended(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        if claim in _undigested(scope):
-            self._digest(scope.slot, claim)
+    def _reconcile_finished(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        if claim in _claims_to_summarize(snapshot):
+            self._record_summary(snapshot.slot, claim)
         if claim.committed:
-            return self._let_go(scope, claim)
-        return None if claim.marked else self._collect(scope, claim)
+            return self._finalize(snapshot, claim)
+        return None if claim.deleting else self._delete_after_ttl(snapshot, claim)
 
-    def _digest(self, slot: Node, claim: NodeClaim) -> Node:
-        kept = digest(claim, slot.status.last_claim, in_return=asked_in_return(claim, slot))
-        if slot.status.last_claim == kept:
+    def _record_summary(self, slot: Node, claim: NodeClaim) -> Node:
+        """Store the claim's summary in the slot's `status.lastClaim` and return the updated slot."""
+        summary = summarize_claim(
+            claim, slot.status.last_claim, recently_returned=is_created_in_return_grace(claim, slot)
+        )
+        if slot.status.last_claim == summary:
             return slot
-        log.info("claim digested", slot=slot.name, claim=claim.name, reason=claim.status.reason)
+        log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)
         return self._client.patch_status(
-            slot, {"lastClaim": kept.to_replacement()}, resource_version=slot.metadata.resource_version
+            slot, {"lastClaim": summary.to_replacement_patch()}, resource_version=slot.metadata.resource_version
         )
 
-    def _let_go(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """Take the finalizer off when the machine of this ended claim needs nobody any more."""
-        again = scope.now + timedelta(seconds=self._settings.finalizer_poll)
-        if any(asked_by(job, claim.uid) for job in scope.unfinished()):
-            return again
-        if claim.phase is ClaimPhase.COMPLETED or self._abandoned(scope, claim):
-            return self._release(scope, claim)
-        owner = scope.owner
-        if owner is not None and owner.live:
-            return self._hand_over(scope, claim, owner)
-        # Whatever ended it: of a slot that goes while its owner has the machine, nobody will switch that machine off.
-        left_to_owner = scope.reclaim is not None and scope.slot.marked
-        if left_to_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
-            return self._after_reclaim(scope, claim)
-        off = owner is not None and owner.uid == claim.uid and may_release(scope.law_input())
-        if not off and not self._power_unknown(scope, claim):
-            return again
-        if not off:
-            self._unknown_power(scope, words.unproven(scope.ledger))
-        return self._release(scope, claim, forget_node=off)
+    def _finalize(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Remove a finished claim's finalizer once the claim is no longer responsible for the machine."""
+        requeue_at = snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+        if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+            return requeue_at
+        if claim.phase is ClaimPhase.COMPLETED or self._is_abandoned(snapshot, claim):
+            return self._clean_up_and_remove_finalizer(snapshot, claim)
+        owning_claim = snapshot.owning_claim
+        if owning_claim is not None and owning_claim.active:
+            return self._hand_over(snapshot, claim, owning_claim)
+        # If a reclaimed slot is being deleted, the operator will never power its machine off, however the claim ended.
+        stays_with_owner = snapshot.reclaim is not None and snapshot.slot.deleting
+        if stays_with_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
+            return self._finalize_after_reclaim(snapshot, claim)
+        confirmed_off = (
+            owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
+        )
+        if not confirmed_off and not self._is_shutdown_unprovable(snapshot, claim):
+            return requeue_at
+        if not confirmed_off:
+            self._report_power_unknown(snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
+        return self._clean_up_and_remove_finalizer(snapshot, claim, delete_node=confirmed_off)
 
-    def _hand_over(self, scope: SlotScope, claim: NodeClaim, owner: NodeClaim) -> datetime | None:
-        """A live claim has the slot: once it carries the machine, its debt is the owner's."""
-        if not owner.committed:
-            return scope.now + timedelta(seconds=self._settings.finalizer_poll)
-        if scope.owes(claim) and not owner.status.inherited_debt:
-            self._recorder.inherit_debt(owner)
-        return self._release(scope, claim, forget_node=False)
+    def _hand_over(self, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim) -> datetime | None:
+        """Pass the pending shutdown to the slot's active claim, once that claim is committed."""
+        if not owning_claim.committed:
+            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+        if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
+            self._claim_status.inherit_pending_shutdown(owning_claim)
+        return self._clean_up_and_remove_finalizer(snapshot, claim, delete_node=False)
 
-    def _after_reclaim(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """The owner had the machine: wait for the veto to end; nobody knows what became of its power.
+    def _finalize_after_reclaim(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Remove the finalizer after the reclaim ends, and report PowerUnknown if a shutdown is unproven.
 
-        A slot that is being deleted leaves its machine to the owner for good: then there is nothing to wait for.
+        If the slot is being deleted, the owner keeps the machine permanently and there is nothing to wait for.
         """
-        if scope.held and not scope.slot.marked:
-            return scope.now + timedelta(seconds=self._settings.finalizer_poll)
-        if scope.power is PowerState.OFF and scope.owes(claim):
-            self._unknown_power(scope, "the owner had the machine, and nobody saw it going off")
-        return self._release(scope, claim, forget_node=False)
+        if snapshot.is_reclaimed and not snapshot.slot.deleting:
+            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+        if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
+            self._report_power_unknown(snapshot, "the owner had the machine, and nobody saw it going off")
+        return self._clean_up_and_remove_finalizer(snapshot, claim, delete_node=False)
 
-    def _unknown_power(self, scope: SlotScope, why: str) -> None:
+    def _report_power_unknown(self, snapshot: SlotSnapshot, detail: str) -> None:
         self._slot_conditions.set(
-            scope.slot, condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownUnproven", f"{why}; look at it")
+            snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownUnproven", f"{detail}; look at it")
         )
 
-    def _release(self, scope: SlotScope, claim: NodeClaim, *, forget_node: bool = True) -> datetime | None:
-        """Node object first, finalizer last: a crash between leaves a claim that still remembers the machine.
+    def _clean_up_and_remove_finalizer(
+        self, snapshot: SlotSnapshot, claim: NodeClaim, *, delete_node: bool = True
+    ) -> datetime | None:
+        """Delete the Kubernetes node if allowed, close the slot's pending shutdown and remove the finalizer.
 
-        What the slot remembers of this claim goes before the finalizer, too: nothing is owed any more.
+        The finalizer is removed last, so that the claim still exists to repeat the cleanup after a crash.
 
         Returns:
-            When to look again, while the node object has to wait; None when the finalizer is off.
+            When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
         """
-        if forget_node and not scope.watching and scope.proven_off and may_release(scope.law_input()):
-            ended = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else scope.shutdown_ended_at()
-            waits = self._farewell.step(scope, ended)
-            if waits is not None:
-                return waits
-        record = SlotDebt.read(scope.slot)
-        if record is not None and record.claim == claim.uid and record.stands:
-            # The end of its shutdown may not be on the slot yet: whoever writes first, the slot says the same.
-            paid = max(filter(None, (ended_at(job) for job in scope.jobs if settles(job, claim))), default=None)
-            marks = owed.payment(scope.slot, paid) if paid else owed.remitted(scope.slot)
-            write_metadata(self._client, scope.slot, {"annotations": marks})
-        kept = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
-        metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": kept or None}
+        if (
+            delete_node
+            and not snapshot.dry_run
+            and snapshot.is_proven_off
+            and can_finalize_claim(snapshot.decision_input())
+        ):
+            off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
+            requeue_at = self._node_deleter.step(snapshot, off_at)
+            if requeue_at is not None:
+                return requeue_at
+        record = PendingShutdown.read(snapshot.slot)
+        if record is not None and record.claim_uid == claim.uid and record.is_pending:
+            # The Job monitor may not have recorded the shutdown yet. Both write the same value, so the order does not
+            # matter.
+            completed_at = max(
+                filter(None, (job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim))),
+                default=None,
+            )
+            annotation_patch = (
+                pending_shutdown.completed_annotation(snapshot.slot, completed_at)
+                if completed_at
+                else pending_shutdown.removed_annotation(snapshot.slot)
+            )
+            patch_slot_metadata(self._client, snapshot.slot, {"annotations": annotation_patch})
+        finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
+        metadata = {
+            "uid": claim.uid,
+            "resourceVersion": claim.metadata.resource_version,
+            "finalizers": finalizers or None,
+        }
         try:
             self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
         except NotFoundError:
             return None
         return None
 
-    def _collect(self, scope: SlotScope, claim: NodeClaim) -> datetime | None:
-        """Delete an ended, digested claim after its TTL, unless a Job of it still runs."""
-        finished = claim.status.finished_at or claim.metadata.creation_timestamp or scope.now
-        kept = max(self._ttl(claim), self._settings.collect_min)
-        until = finished + timedelta(seconds=kept)
-        if scope.now < until:
-            return until
-        if any(asked_by(job, claim.uid) for job in scope.unfinished()):
-            return scope.now + timedelta(seconds=self._settings.finalizer_poll)
+    def _delete_after_ttl(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+        """Delete a finished claim after its TTL, unless one of its Jobs is still running."""
+        finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
+        ttl = max(self._ttl_seconds(claim), self._settings.collect_min)
+        delete_at = finished_at + timedelta(seconds=ttl)
+        if snapshot.now < delete_at:
+            return delete_at
+        if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
         self._delete(claim)
         return None
 
-    def _ttl(self, claim: NodeClaim) -> float:
-        """The claim's own TTL; the CRD's default means the setting."""
-        own = claim.spec.ttl_seconds_after_finished
-        return self._settings.claim_ttl if own == _DEFAULT_TTL else float(own)
+    def _ttl_seconds(self, claim: NodeClaim) -> float:
+        """Return the claim's TTL. The `claim_ttl` setting replaces the CRD's default value."""
+        ttl = claim.spec.ttl_seconds_after_finished
+        return self._settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
 
     def _delete(self, claim: NodeClaim) -> None:
         try:
@@ -472,29 +532,29 @@ class ClaimReconciler:
         except (NotFoundError, ConflictError):
             return
 
-    # --- no slot ------------------------------------------------------------------------------------------------
-
-    def _without_slot(self, claim: NodeClaim, now: datetime) -> datetime | None:
-        """The slot is not there. Say so where people look; a committed claim keeps its finalizer until abandoned."""
-        if self._slot_exists(claim):
+    def _reconcile_without_slot(self, claim: NodeClaim, now: datetime) -> datetime | None:
+        """Handle a claim whose slot is missing. A committed claim keeps its finalizer until it is abandoned."""
+        if self._slot_exists_uncached(claim):
             return now + timedelta(seconds=self._settings.drain_pass)
-        if claim.live:
-            text = (
+        if claim.active:
+            message = (
                 f'spec.slotRef.name: "{claim.slot_name}" is no slot in namespace "{claim.namespace}": '
                 "create the slot first, or name another one"
             )
-            unknown = in_boot_window(claim) and all(owner.kind != "Node" for owner in claim.metadata.owner_references)
-            self._recorder.fail(claim, Reason.INVALID_SLOT if unknown else Reason.SLOT_DELETED, text)
+            slot_never_existed = claim.in_boot_window and all(
+                reference.kind != "Node" for reference in claim.metadata.owner_references
+            )
+            self._claim_status.fail(claim, Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED, message)
             return None
         if claim.committed:
             if claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid:
-                kept = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
-                metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": kept or None}
+                finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
+                metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
                 self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
                 return None
-            self._recorder.conditions(
+            self._claim_status.set_conditions(
                 claim,
-                condition(
+                new_condition(
                     ClaimCondition.NEEDS_HUMAN,
                     True,
                     "SlotMissing",
@@ -503,15 +563,15 @@ class ClaimReconciler:
                 ),
             )
             return None
-        finished = claim.status.finished_at or now
-        until = finished + timedelta(seconds=max(self._ttl(claim), self._settings.collect_min))
-        if now < until:
-            return until
-        if not claim.marked:
+        finished_at = claim.status.finished_at or now
+        delete_at = finished_at + timedelta(seconds=max(self._ttl_seconds(claim), self._settings.collect_min))
+        if now < delete_at:
+            return delete_at
+        if not claim.deleting:
             self._delete(claim)
         return None
 
-    def _slot_exists(self, claim: NodeClaim) -> bool:
+    def _slot_exists_uncached(self, claim: NodeClaim) -> bool:
         try:
             self._client.get(Node, claim.slot_name, claim.namespace)
         except NotFoundError:
@@ -519,28 +579,35 @@ class ClaimReconciler:
         return True
 
 
-_NO_DEADLINE: Final = condition(
+_NO_DEADLINE: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "NoDeadline",
     "spec.deadlineAt is not set: a boot that never starts holds its slot until the claim is deleted",
 )
-_DEADLINE_SET: Final = condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
-_BOOT_OVER: Final = condition(ClaimCondition.NO_DEADLINE, False, "BootOver", "the machine is ready: no boot is limited")
+_DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
+_DEADLINE_NOT_NEEDED: Final = new_condition(
+    ClaimCondition.NO_DEADLINE, False, "BootOver", "the machine is ready: no boot is limited"
+)
 _DEFAULT_TTL: Final = NodeClaimSpec.model_fields["ttl_seconds_after_finished"].default
 
 
-def _stripped(scope: SlotScope, claim: NodeClaim) -> bool:
-    """Whether the claim's machine was committed, and the claim carries no finalizer of ours that says so."""
+def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the claim was committed but no longer has the machine finalizer."""
     if claim.committed:
         return False
-    record = SlotDebt.read(scope.slot)
-    asked = claim.status.started_at is not None or claim.phase is ClaimPhase.READY
-    return asked or (record is not None and record.claim == claim.uid and record.stands and claim.status.job_name != "")
+    record = PendingShutdown.read(snapshot.slot)
+    has_started = claim.status.started_at is not None or claim.phase is ClaimPhase.READY
+    return has_started or (
+        record is not None and record.claim_uid == claim.uid and record.is_pending and claim.status.job_name != ""
+    )
 
 
-def _undigested(scope: SlotScope) -> list[NodeClaim]:
-    """Ended claims newer than the digest. None while a claim is live that was seeded after them."""
-    if any(claim.live and claim.status.attempt for claim in scope.claims):
+def _claims_to_summarize(snapshot: SlotSnapshot) -> list[NodeClaim]:
+    """Return the finished claims that are newer than the slot's `status.lastClaim`.
+
+    The list is empty while an active claim already has its attempt number.
+    """
+    if any(claim.active and claim.status.attempt for claim in snapshot.claims):
         return []
-    return [claim for claim in scope.claims if undigested(claim, scope.slot.status.last_claim)]
+    return [claim for claim in snapshot.claims if needs_summary(claim, snapshot.slot.status.last_claim)]

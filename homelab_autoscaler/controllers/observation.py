@@ -1,61 +1,61 @@
-"""The observation controller: what the cluster sees of a machine.
+"""The observation controller: copies the observed state of a machine's node into its slot's status.
 
-Woken by the node, it records powerState and the report that follows from it in one write. It decides nothing.
-Source: state management, "The report has two writers"; model section 8.
+It writes `powerState` and the phase derived from it in one patch. It never starts an operation.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.controllers import slot_checks
-from homelab_autoscaler.phase.stretch import in_doubt
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.runtime import Result
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
-    from homelab_autoscaler.controllers.shared_ids import SharedProviderIds
-    from homelab_autoscaler.lifecycle.pulse import KubeletPulse
-    from homelab_autoscaler.lifecycle.report import Reporter
-    from homelab_autoscaler.lifecycle.scope import SlotScope
-    from homelab_autoscaler.lifecycle.scopes import CachedScopes
+    from homelab_autoscaler.controllers.duplicate_provider_ids import DuplicateProviderIds
+    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.lifecycle.status import SlotStatusWriter
     from homelab_autoscaler.runtime import Request
 
 
 class ObservationReconciler:
-    """Reconciles a slot's node into the slot's status."""
+    """Updates a slot's status from its Kubernetes node."""
 
     def __init__(
         self,
-        scopes: CachedScopes,
-        reporter: Reporter,
-        pulse: KubeletPulse,
-        shared: SharedProviderIds,
-        again: float,
+        snapshots: CachedSnapshotReader,
+        slot_status: SlotStatusWriter,
+        heartbeats: HeartbeatTracker,
+        duplicate_ids: DuplicateProviderIds,
+        retry_delay: float,
     ) -> None:
-        self._scopes = scopes
-        self._shared = shared
-        self._reporter = reporter
-        self._pulse = pulse
-        self._again = again
+        self._snapshots = snapshots
+        self._duplicate_ids = duplicate_ids
+        self._slot_status = slot_status
+        self._heartbeats = heartbeats
+        self._retry_delay = retry_delay
 
     def reconcile(self, request: Request) -> Result:
-        """Record what the node says now; a report that was refused is made again."""
-        scope = self._scopes.read(request.namespace, request.name)
-        if scope is None:
+        """Record the node's current state, and requeue if the write conflicts."""
+        snapshot = self._snapshots.read(request.namespace, request.name)
+        if snapshot is None:
             return Result()
-        if scope.power is PowerState.ON or scope.node is None:
-            self._pulse.forget(scope.node_name)
-        if self._reporter.observation(scope, self._conditions(scope)):
+        if snapshot.power is PowerState.ON or snapshot.node is None:
+            self._heartbeats.forget(snapshot.node_name)
+        if self._slot_status.write_observed(snapshot, self._conditions(snapshot)):
             return Result()
-        # Most often an event is on its way that says why. Not to rely on it: no resync would bring this report.
-        return Result(requeue_after=self._again)
+        # The conflicting write usually triggers another reconcile. Requeue anyway, because this controller has no
+        # periodic resync.
+        return Result(requeue_after=self._retry_delay)
 
-    def _conditions(self, scope: SlotScope) -> list[Condition]:
-        changes = [*slot_checks.observation(scope), slot_checks.autoscaler_marker(scope)]
-        if in_doubt(scope.slot) and scope.power is PowerState.ON:
-            changes.append(condition(SlotCondition.POWER_UNKNOWN, False, "ObservedOn", "the machine was seen on"))
-        shared = self._shared.condition(scope.slot, scope.node)
-        return changes if shared is None else [*changes, shared]
+    def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
+        changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]
+        if power_unknown_since(snapshot.slot) and snapshot.power is PowerState.ON:
+            changes.append(new_condition(SlotCondition.POWER_UNKNOWN, False, "ObservedOn", "the machine was seen on"))
+        duplicate_condition = self._duplicate_ids.condition(snapshot.slot, snapshot.node)
+        return changes if duplicate_condition is None else [*changes, duplicate_condition]

@@ -1,5 +1,5 @@
-"""What is checked before a pool is trusted with the night: `facts` reads the cluster once, the others judge it.
+"""The checks behind the `doctor` and `rehearse` commands.
 
-Each check is a function from the facts to findings, and says of each what to do. None of them changes anything.
-Source: power drivers, section 3.
+`state.py` reads the cluster once. Each check is a function from that state to findings, and a finding that reports a
+problem includes the fix. No check changes the cluster.
 """

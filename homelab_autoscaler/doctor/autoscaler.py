@@ -1,4 +1,4 @@
-"""Checks of Cluster Autoscaler's flags against the pools. They are read from its Deployment."""
+"""Checks the flags in Cluster Autoscaler's Deployment against the pools."""
 
 from __future__ import annotations
 
@@ -7,69 +7,69 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import GroupCondition
-from homelab_autoscaler.claim import annotated
-from homelab_autoscaler.doctor.finding import Check, Finding, fine, found
-from homelab_autoscaler.provider.autoscaler_flags import flags, unknown_taints
+from homelab_autoscaler.doctor.finding import DoctorCheck, Finding, ok_finding, problem_finding
+from homelab_autoscaler.provider.autoscaler_status import describe_missing_startup_taints, parse_flags
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_autoscaler.doctor.facts import Facts
+    from homelab_autoscaler.doctor.state import DoctorState
 
-_PROVISION: Final = timedelta(minutes=15)
-"""Its default of --max-node-provision-time."""
-_UNREADY: Final = 3
-"""Its default of --ok-total-unready-count."""
+_DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
+"""Cluster Autoscaler's default for --max-node-provision-time."""
+_DEFAULT_UNREADY_COUNT: Final = 3
+"""Cluster Autoscaler's default for --ok-total-unready-count."""
 
 
-def autoscaler(facts: Facts) -> Iterator[Finding]:
-    """Do its flags fit the pools?"""
-    if facts.where.autoscaler is None:
+def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
+    """Check that Cluster Autoscaler is connected and that its flags suit the pools."""
+    if state.target.autoscaler is None:
         return
-    name = "/".join(facts.where.autoscaler)
-    if facts.autoscaler is None:
-        yield found(Check.AUTOSCALER, "there is no such Deployment, or this user may not read it", name)
+    name = "/".join(state.target.autoscaler)
+    if state.autoscaler is None:
+        yield problem_finding(DoctorCheck.AUTOSCALER, "there is no such Deployment, or this user may not read it", name)
         return
-    wrong = list(_wrong(facts, flags(facts.autoscaler)))
-    yield from (found(Check.AUTOSCALER, text, name) for text in wrong)
-    if not wrong:
-        yield fine(Check.AUTOSCALER, f"the flags of {name} fit the pools")
+    problems = list(_flag_problems(state, parse_flags(state.autoscaler)))
+    yield from (problem_finding(DoctorCheck.AUTOSCALER, text, name) for text in problems)
+    if not problems:
+        yield ok_finding(DoctorCheck.AUTOSCALER, f"the flags of {name} fit the pools")
 
 
-def _wrong(facts: Facts, given: dict[str, list[str]]) -> Iterator[str]:
-    for group in facts.groups:
+def _flag_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[str]:
+    for group in state.groups:
         for entry in group.status.conditions:
             if entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "False":
                 yield f"pool {group.name}: {entry.message}"
-    if given.get("cloud-provider", [""])[-1] != "externalgrpc":
+    if flag_values.get("cloud-provider", [""])[-1] != "externalgrpc":
         yield "--cloud-provider is not externalgrpc: it does not ask this manager for machines"
-    if lacking := unknown_taints(given, facts.groups):
-        yield lacking
-    allowed = _duration(given, "max-node-provision-time", _PROVISION)
+    if missing_taints := describe_missing_startup_taints(flag_values, state.groups):
+        yield missing_taints
+    allowed = _duration_flag(flag_values, "max-node-provision-time", _DEFAULT_PROVISION_TIME)
     needed = timedelta(seconds=Settings().boot_budget)
     if allowed < needed:
         yield (
             f"--max-node-provision-time={allowed.total_seconds():.0f}s gives a boot up that may still come: set at "
             f"least {needed.total_seconds():.0f}s"
         )
-    kept = [
+    slots_keeping_node = [
         slot.name
-        for group in facts.groups
-        for slot in facts.slots
+        for group in state.groups
+        for slot in state.slots
         if slot.group == group.name and slot.keeps_node(group)
     ]
-    configured = annotated.count(given.get("ok-total-unready-count", [""])[-1])
-    limit = _UNREADY if configured is None else configured
-    if len(kept) > limit:
+    configured = annotation_values.read_count(flag_values.get("ok-total-unready-count", [""])[-1])
+    limit = _DEFAULT_UNREADY_COUNT if configured is None else configured
+    if len(slots_keeping_node) > limit:
         yield (
-            f"{len(kept)} machines keep their Node object while they are off, and more than {limit} unready nodes stop "
-            f"it: set --ok-total-unready-count={len(kept) + _UNREADY}"
+            f"{len(slots_keeping_node)} machines keep their Node object while they are off, and more than {limit} unready nodes stop "
+            f"it: set --ok-total-unready-count={len(slots_keeping_node) + _DEFAULT_UNREADY_COUNT}"
         )
 
 
-def _duration(given: dict[str, list[str]], flag: str, default: timedelta) -> timedelta:
+def _duration_flag(flag_values: dict[str, list[str]], flag: str, default: timedelta) -> timedelta:
     try:
-        return parse_duration(given[flag][-1]) if flag in given else default
+        return parse_duration(flag_values[flag][-1]) if flag in flag_values else default
     except ValueError:
         return default

@@ -1,4 +1,4 @@
-"""Checks of what the product stands on: kinds, manager, admission, certificates, clocks."""
+"""Checks the installation: CRDs, the operator, the validating webhook, certificates and clocks."""
 
 from __future__ import annotations
 
@@ -8,124 +8,139 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.crd import definitions
-from homelab_autoscaler.doctor.finding import Check, Finding, Verdict, fine, found
-from homelab_autoscaler.doctor.unseen import unseen
+from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding, ok_finding, problem_finding
+from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.doctor.facts import Facts
+    from homelab_autoscaler.doctor.state import DoctorState
 
-_APPLY: Final = "apply `homelab-autoscaler manifests crds` with `kubectl apply --server-side -f -`"
-_SOON: Final = timedelta(days=14)
-_OFF: Final = 5.0
-_OWN_REFUSAL: Final = "belongs to the manager"
+_APPLY_CRDS_HINT: Final = "apply `homelab-autoscaler manifests crds` with `kubectl apply --server-side -f -`"
+_EXPIRY_WARNING: Final = timedelta(days=14)
+_MAX_SKEW_SECONDS: Final = 5.0
+_WEBHOOK_DENIAL_TEXT: Final = "belongs to the manager"
 
 
-def kinds(facts: Facts) -> Iterator[Finding]:
-    """Does the cluster know our kinds with every field of this version?"""
-    if facts.crds is None:
-        yield Finding(Check.KINDS, Verdict.NOT_LOOKED, "this user may not read CustomResourceDefinitions")
+def check_crds(state: DoctorState) -> Iterator[Finding]:
+    """Check that all CRDs are installed and contain every field of this version."""
+    if state.crds is None:
+        yield Finding(DoctorCheck.KINDS, CheckOutcome.SKIPPED, "this user may not read CustomResourceDefinitions")
         return
-    wrong = False
-    for ours in definitions():
-        name = ours["metadata"]["name"]
-        there = facts.crds.get(name)
-        if there is None:
-            wrong = True
-            yield found(Check.KINDS, f"the cluster does not know it: {_APPLY}", name)
+    has_problem = False
+    for expected in definitions():
+        name = expected["metadata"]["name"]
+        installed = state.crds.get(name)
+        if installed is None:
+            has_problem = True
+            yield problem_finding(DoctorCheck.KINDS, f"the cluster does not know it: {_APPLY_CRDS_HINT}", name)
             continue
-        (version,) = ours["spec"]["versions"]
-        served = next((entry.schema_ for entry in there.spec.versions if entry.name == version["name"]), None)
-        lacking = sorted(_fields(version["schema"]) - _fields(served or {}))
-        if lacking:
-            wrong = True
-            yield found(
-                Check.KINDS,
-                f"the cluster has an older version, which drops {', '.join(lacking[:3])}"
-                f"{f' and {len(lacking) - 3} more' if len(lacking) > 3 else ''}: {_APPLY}",
+        (version,) = expected["spec"]["versions"]
+        served = next((entry.schema_ for entry in installed.spec.versions if entry.name == version["name"]), None)
+        missing = sorted(_field_paths(version["schema"]) - _field_paths(served or {}))
+        if missing:
+            has_problem = True
+            yield problem_finding(
+                DoctorCheck.KINDS,
+                f"the cluster has an older version, which drops {', '.join(missing[:3])}"
+                f"{f' and {len(missing) - 3} more' if len(missing) > 3 else ''}: {_APPLY_CRDS_HINT}",
                 name,
             )
-    if not wrong:
-        yield fine(Check.KINDS, "the cluster knows every kind with every field of this version")
+    if not has_problem:
+        yield ok_finding(DoctorCheck.KINDS, "the cluster knows every kind with every field of this version")
 
 
-def _fields(schema: JsonObject, path: str = "") -> frozenset[str]:
-    """Paths of all fields."""
+def _field_paths(schema: JsonObject, path: str = "") -> frozenset[str]:
+    """Return the paths of all fields in a schema."""
     root = schema.get("openAPIV3Schema", schema)
-    below: set[str] = set()
+    paths: set[str] = set()
     for name, node in (root.get("properties") or {}).items():
-        here = f"{path}.{name}".lstrip(".")
-        below |= {here, *_fields(node, here)}
+        field_path = f"{path}.{name}".lstrip(".")
+        paths |= {field_path, *_field_paths(node, field_path)}
     items = root.get("items")
-    return frozenset(below | (_fields(items, f"{path}[]") if isinstance(items, dict) else frozenset()))
+    return frozenset(paths | (_field_paths(items, f"{path}[]") if isinstance(items, dict) else frozenset()))
 
 
-def manager(facts: Facts) -> Iterator[Finding]:
-    """Does a manager lead, and has it looked at the slots?"""
-    new = [slot.name for slot in facts.slots if unseen(slot)]
-    if new:
-        yield found(
-            Check.MANAGER,
-            f"no manager has looked at {', '.join(new)}: start one, or let it serve namespace {facts.where.pools} "
+def check_manager(state: DoctorState) -> Iterator[Finding]:
+    """Check that an operator is the leader and has reconciled all slots."""
+    unreconciled = [slot.name for slot in state.slots if is_unreconciled(slot)]
+    if unreconciled:
+        yield problem_finding(
+            DoctorCheck.MANAGER,
+            f"no manager has looked at {', '.join(unreconciled)}: start one, or let it serve namespace {state.target.pools_namespace} "
             "(--namespace, --all-namespaces)",
         )
-    lease = facts.leader
+    lease = state.leader
     if lease is None:
-        text = f"there is no Lease of a manager in namespace {facts.where.own}, or this user may not read it"
-        yield Finding(Check.MANAGER, Verdict.NOT_LOOKED, f"{text}; --own-namespace names another one")
+        text = f"there is no Lease of a manager in namespace {state.target.own_namespace}, or this user may not read it"
+        yield Finding(DoctorCheck.MANAGER, CheckOutcome.SKIPPED, f"{text}; --own-namespace names another one")
         return
-    renewed, lasts = lease.spec.renew_time, lease.spec.lease_duration_seconds or 0
-    if not lease.spec.holder_identity or renewed is None or facts.at > renewed + timedelta(seconds=lasts + _OFF):
-        said = f"{renewed:%Y-%m-%d %H:%M:%S} UTC" if renewed else "never"
-        yield found(Check.MANAGER, f"no manager leads; the last renewed its Lease {said}: look at its pods")
-    elif not new:
-        yield fine(Check.MANAGER, f"{lease.spec.holder_identity} leads")
+    renewed, lease_seconds = lease.spec.renew_time, lease.spec.lease_duration_seconds or 0
+    if (
+        not lease.spec.holder_identity
+        or renewed is None
+        or state.at > renewed + timedelta(seconds=lease_seconds + _MAX_SKEW_SECONDS)
+    ):
+        renewed_text = f"{renewed:%Y-%m-%d %H:%M:%S} UTC" if renewed else "never"
+        yield problem_finding(
+            DoctorCheck.MANAGER, f"no manager leads; the last renewed its Lease {renewed_text}: look at its pods"
+        )
+    elif not unreconciled:
+        yield ok_finding(DoctorCheck.MANAGER, f"{lease.spec.holder_identity} leads")
 
 
-def admission(facts: Facts) -> Iterator[Finding]:
-    """Is a slot refused that only our admission refuses?"""
-    if _OWN_REFUSAL in facts.refusal:
-        yield fine(Check.ADMISSION, "answers, and refuses what it should")
-    elif not facts.refusal:
-        yield found(
-            Check.ADMISSION,
+def check_webhook(state: DoctorState) -> Iterator[Finding]:
+    """Check that the validating webhook rejected the invalid test slot."""
+    if _WEBHOOK_DENIAL_TEXT in state.webhook_denial:
+        yield ok_finding(DoctorCheck.ADMISSION, "answers, and refuses what it should")
+    elif not state.webhook_denial:
+        yield problem_finding(
+            DoctorCheck.ADMISSION,
             "a slot that names a Secret of the manager would be taken: admission is not installed. Apply "
             "config/webhook, or start the manager with --webhook-address",
         )
-    elif "webhook" in facts.refusal:
-        yield found(
-            Check.ADMISSION, f"is installed and does not answer, so that no slot can be written: {facts.refusal}"
+    elif "webhook" in state.webhook_denial:
+        yield problem_finding(
+            DoctorCheck.ADMISSION,
+            f"is installed and does not answer, so that no slot can be written: {state.webhook_denial}",
         )
     else:
-        yield Finding(Check.ADMISSION, Verdict.NOT_LOOKED, f"the trial was refused before admission: {facts.refusal}")
+        yield Finding(
+            DoctorCheck.ADMISSION,
+            CheckOutcome.SKIPPED,
+            f"the trial was refused before admission: {state.webhook_denial}",
+        )
 
 
-def certificates(facts: Facts) -> Iterator[Finding]:
-    """How long is admission's authority good for?"""
-    if facts.webhook is None:
-        yield Finding(Check.CERTIFICATES, Verdict.NOT_LOOKED, "there is no webhook configuration that could be read")
+def check_certificates(state: DoctorState) -> Iterator[Finding]:
+    """Check that the webhook's CA certificate exists and does not expire soon."""
+    if state.webhook is None:
+        yield Finding(
+            DoctorCheck.CERTIFICATES, CheckOutcome.SKIPPED, "there is no webhook configuration that could be read"
+        )
         return
-    ends = [
-        end
-        for entry in facts.webhook.webhooks
-        if (end := _expiry(entry.get("clientConfig", {}).get("caBundle", ""))) is not None
+    expiries = [
+        expiry
+        for entry in state.webhook.webhooks
+        if (expiry := _earliest_expiry(entry.get("clientConfig", {}).get("caBundle", ""))) is not None
     ]
-    if not ends:
-        yield found(Check.CERTIFICATES, "the webhook configuration has no authority: is a manager running?")
-    elif min(ends) <= facts.at + _SOON:
-        yield found(
-            Check.CERTIFICATES,
-            f"admission's authority ends {min(ends):%Y-%m-%d}: a running manager renews its own; cert-manager, its",
+    if not expiries:
+        yield problem_finding(
+            DoctorCheck.CERTIFICATES, "the webhook configuration has no authority: is a manager running?"
+        )
+    elif min(expiries) <= state.at + _EXPIRY_WARNING:
+        yield problem_finding(
+            DoctorCheck.CERTIFICATES,
+            f"admission's authority ends {min(expiries):%Y-%m-%d}: a running manager renews its own; cert-manager, its",
         )
     else:
-        yield fine(Check.CERTIFICATES, f"admission's authority is good until {min(ends):%Y-%m-%d}")
+        yield ok_finding(DoctorCheck.CERTIFICATES, f"admission's authority is good until {min(expiries):%Y-%m-%d}")
 
 
-def _expiry(bundle: str) -> datetime | None:
-    """When the first certificate of a bundle ends; None if there is none."""
-    from cryptography import x509  # noqa: PLC0415 - 10 MiB that only this check needs
+def _earliest_expiry(bundle: str) -> datetime | None:
+    """Return the earliest expiry in a base64-encoded PEM bundle, or None if it has no valid certificate."""
+    from cryptography import x509  # noqa: PLC0415 - takes 10 MiB, and only this check needs it
 
     try:
         return min(entry.not_valid_after_utc for entry in x509.load_pem_x509_certificates(base64.b64decode(bundle)))
@@ -133,23 +148,23 @@ def _expiry(bundle: str) -> datetime | None:
         return None
 
 
-def clocks(facts: Facts) -> Iterator[Finding]:
-    """Whose clock is off? Deadlines are told by the API server's."""
-    wrong = False
-    if abs(facts.desk_off) > _OFF:
-        wrong = True
-        way = "ahead of" if facts.desk_off > 0 else "behind"
-        yield found(
-            Check.CLOCKS,
-            f"this computer is {abs(facts.desk_off):.0f} s {way} the API server: times typed here are, too",
+def check_clocks(state: DoctorState) -> Iterator[Finding]:
+    """Check this computer and the nodes for clock skew. Deadlines are based on the API server's clock."""
+    has_problem = False
+    if abs(state.local_clock_skew) > _MAX_SKEW_SECONDS:
+        has_problem = True
+        direction = "ahead of" if state.local_clock_skew > 0 else "behind"
+        yield problem_finding(
+            DoctorCheck.CLOCKS,
+            f"this computer is {abs(state.local_clock_skew):.0f} s {direction} the API server: times typed here are, too",
         )
-    for name, lease in sorted((facts.leases or {}).items()):
+    for name, lease in sorted((state.leases or {}).items()):
         renewed = lease.spec.renew_time
-        ahead = (renewed - facts.at).total_seconds() if renewed else 0.0
-        if ahead > _OFF:
-            wrong = True
-            yield found(
-                Check.CLOCKS, f"its clock is {ahead:.0f} s ahead of the API server: set it by NTP", f"node/{name}"
+        ahead = (renewed - state.at).total_seconds() if renewed else 0.0
+        if ahead > _MAX_SKEW_SECONDS:
+            has_problem = True
+            yield problem_finding(
+                DoctorCheck.CLOCKS, f"its clock is {ahead:.0f} s ahead of the API server: set it by NTP", f"node/{name}"
             )
-    if not wrong:
-        yield fine(Check.CLOCKS, "no clock is known to be ahead")
+    if not has_problem:
+        yield ok_finding(DoctorCheck.CLOCKS, "no clock is known to be ahead")

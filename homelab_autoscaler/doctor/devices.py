@@ -1,4 +1,7 @@
-"""Checks of power devices: each is asked by a Job where the Jobs run that switch, never from a person's desk."""
+"""Checks the results of power device probes.
+
+Probes run as Jobs, like power operations, so they test the cluster's access to a device and not the user's.
+"""
 
 from __future__ import annotations
 
@@ -6,52 +9,54 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.doctor.finding import Check, Finding, Verdict, fine, found
-from homelab_autoscaler.lifecycle.device_says import NEVER
-from homelab_autoscaler.lifecycle.lan import declared_card
+from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding, ok_finding, problem_finding
+from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
+from homelab_autoscaler.lifecycle.power_status.condition import NOT_QUERIED_MESSAGE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.doctor.facts import Facts
+    from homelab_autoscaler.doctor.state import DoctorState
 
-_CARD: Final = re.compile(r"has the card ((?:[0-9a-f]{2}:){5}[0-9a-f]{2})")
+_MAC_IN_PROBE_RESULT: Final = re.compile(r"has the card ((?:[0-9a-f]{2}:){5}[0-9a-f]{2})")
 
 
-def devices(facts: Facts) -> Iterator[Finding]:
-    """Could each device be asked, with the Secret that its slot names?"""
-    silent: list[str] = []
-    wrong = False
-    for slot in facts.slots:
+def check_devices(state: DoctorState) -> Iterator[Finding]:
+    """Check that each power device could be queried with the credentials in its slot's Secret."""
+    not_probed: list[str] = []
+    has_problem = False
+    for slot in state.slots:
         if slot.spec.power is None:
             continue
-        said = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
-        if slot.name in facts.unanswered:
-            wrong = True
+        condition = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
+        if slot.name in state.unanswered:
+            has_problem = True
             text = "no answer came: is the slot at work or its owner's, and can power Jobs run?"
-            yield found(Check.DEVICES, text, f"node.infra/{slot.name}")
-        elif said is None or said.message == NEVER:
-            silent.append(slot.name)
-        elif said.reason == "NotAsked":
-            wrong = True
-            yield found(Check.DEVICES, said.message, f"node.infra/{slot.name}")
-    if silent:
-        text = f"not asked yet: {', '.join(silent)}; --ask-devices has it done now"
-        yield Finding(Check.DEVICES, Verdict.NOT_LOOKED, text)
-    elif not wrong:
-        yield fine(Check.DEVICES, "every device that a slot names could be asked, or there is none")
+            yield problem_finding(DoctorCheck.DEVICES, text, f"node.infra/{slot.name}")
+        elif condition is None or condition.message == NOT_QUERIED_MESSAGE:
+            not_probed.append(slot.name)
+        elif condition.reason == "NotAsked":
+            has_problem = True
+            yield problem_finding(DoctorCheck.DEVICES, condition.message, f"node.infra/{slot.name}")
+    if not_probed:
+        text = f"not asked yet: {', '.join(not_probed)}; --ask-devices has it done now"
+        yield Finding(DoctorCheck.DEVICES, CheckOutcome.SKIPPED, text)
+    elif not has_problem:
+        yield ok_finding(DoctorCheck.DEVICES, "every device that a slot names could be asked, or there is none")
 
 
-def cards(slots: Sequence[Node], answers: Mapping[str, str]) -> Iterator[Finding]:
-    """Is the card that each slot wakes the one that its machine answers with?"""
+def check_mac_addresses(slots: Sequence[Node], probe_results: Mapping[str, str]) -> Iterator[Finding]:
+    """Check that each slot's Wake-on-LAN MAC address matches the one that the probe found."""
     if not slots:
-        yield Finding(Check.CARDS, Verdict.NOT_LOOKED, "no slot has power.startup.wakeOnLan")
+        yield Finding(DoctorCheck.CARDS, CheckOutcome.SKIPPED, "no slot has power.startup.wakeOnLan")
     for slot in slots:
-        about, seen = f"node.infra/{slot.name}", _CARD.search(answers[slot.name])
-        if seen is None:
-            yield Finding(Check.CARDS, Verdict.NOT_LOOKED, answers[slot.name] or "no answer came", about)
-        elif seen[1] == declared_card(slot):
-            yield Finding(Check.CARDS, Verdict.OK, f"its machine has the card {seen[1]}", about)
+        about, mac_match = f"node.infra/{slot.name}", _MAC_IN_PROBE_RESULT.search(probe_results[slot.name])
+        if mac_match is None:
+            yield Finding(DoctorCheck.CARDS, CheckOutcome.SKIPPED, probe_results[slot.name] or "no answer came", about)
+        elif mac_match[1] == wake_on_lan_mac(slot):
+            yield Finding(DoctorCheck.CARDS, CheckOutcome.OK, f"its machine has the card {mac_match[1]}", about)
         else:
-            yield found(Check.CARDS, f'set power.startup.wakeOnLan.mac to "{seen[1]}": its machine has that', about)
+            yield problem_finding(
+                DoctorCheck.CARDS, f'set power.startup.wakeOnLan.mac to "{mac_match[1]}": its machine has that', about
+            )

@@ -1,4 +1,4 @@
-"""Finding: one line of `homelab-autoscaler doctor`."""
+"""The result of a check: one line in the output of `homelab-autoscaler doctor`."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 
-class Check(StrEnum):
-    """What a finding is about. The words are stable: scripts may look for them."""
+class DoctorCheck(StrEnum):
+    """The name of a check. Scripts may depend on these values, so do not change them."""
 
     KINDS = "Kinds"
     MANAGER = "Manager"
@@ -24,37 +24,37 @@ class Check(StrEnum):
     AUTOSCALER = "Autoscaler"
 
 
-class Verdict(StrEnum):
-    """How a check ended."""
+class CheckOutcome(StrEnum):
+    """The outcome of a check."""
 
     OK = "ok"
-    FOUND = "found"
-    NOT_LOOKED = "not looked"
-    """This user may not read what the check needs."""
+    PROBLEM = "found"
+    SKIPPED = "not looked"
+    """The check could not run, for example because the user may not read what it needs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One answer.
+    """One result of a check. The field names are the keys in the output of `doctor --json`.
 
     Attributes:
-        check: what was looked at.
-        verdict: how it ended.
-        text: what is so; of a finding also what to do.
-        about: the object, as `kind/name`; "" for the whole cluster.
+        check: The check that produced the finding.
+        verdict: The outcome.
+        text: What was observed and, for a problem, how to fix it.
+        about: The affected object as `kind/name`, or "" for the whole cluster.
     """
 
-    check: Check
-    verdict: Verdict
+    check: DoctorCheck
+    verdict: CheckOutcome
     text: str
     about: str = ""
 
 
-def found(check: Check, text: str, about: str = "") -> Finding:
-    """Something to mend."""
-    return Finding(check, Verdict.FOUND, text, about)
+def problem_finding(check: DoctorCheck, text: str, about: str = "") -> Finding:
+    """Return a finding that reports a problem."""
+    return Finding(check, CheckOutcome.PROBLEM, text, about)
 
 
-def fine(check: Check, text: str) -> Finding:
-    """Nothing to do."""
-    return Finding(check, Verdict.OK, text)
+def ok_finding(check: DoctorCheck, text: str) -> Finding:
+    """Return a finding that reports success."""
+    return Finding(check, CheckOutcome.OK, text)

@@ -1,8 +1,8 @@
-"""What a cluster needs for the agents on machines that have an owner.
+"""Manifests that install the reclaim agent, and a script that removes it.
 
-An agent is a pod on somebody's workstation. Its rights are what roles can say (every node, every field) cut down by a
-policy of the API server to what it does: three annotations on the node that it runs on. The policy needs the node's
-name in the tokens of pods, which Kubernetes writes from 1.30 on.
+The agent is a pod on a user's workstation. RBAC can only grant it access to every field of every node, so a
+ValidatingAdmissionPolicy restricts it to three annotations on its own node. The policy needs the node name in the pod's
+token, which requires Kubernetes 1.30 or later. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -10,25 +10,27 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import AGENT, AGENT_LABELS, MANAGER, Place, agent_roles
+from homelab_autoscaler.install.roles import AGENT, AGENT_LABELS, MANAGER, InstallNamespaces, agent_roles
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_api.meta import JsonObject
 
 IMAGE: Final = MANAGER
-"""The image's name in the manifests; kustomize puts the one of a registry in its place."""
-POLICY: Final = f"{MANAGER}-{AGENT}"
-"""The policy and its binding."""
-ANNOTATIONS: Final = (
+"""The image name in the manifests. Kustomize replaces it with a full image reference."""
+AGENT_POLICY_NAME: Final = f"{MANAGER}-{AGENT}"
+"""The name of the ValidatingAdmissionPolicy and its binding."""
+AGENT_ANNOTATIONS: Final = (
     names.ANNOTATION_RECLAIM_REQUESTED,
     names.ANNOTATION_RECLAIM_REASON,
     names.ANNOTATION_RECLAIM_REQUESTED_AT,
 )
-"""All that an agent may change."""
+"""The only node annotations that an agent may change."""
 
-_ADMISSION: Final = "admissionregistration.k8s.io/v1"
-_NODE_OF_TOKEN: Final = "authentication.kubernetes.io/node-name"  # noqa: S105 - the name of a claim
-_KEPT: Final = (
+_ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
+_TOKEN_NODE_NAME: Final = "authentication.kubernetes.io/node-name"  # noqa: S105 - the name of a token claim
+_PROTECTED_FIELDS: Final = (
     "metadata.labels",
     "metadata.finalizers",
     "metadata.ownerReferences",
@@ -36,35 +38,37 @@ _KEPT: Final = (
     "spec",
     "status",
 )
-_USER: Final = 65532
-_ALIVE: Final = "/run/reclaim-agent/alive"
-_ALIVE_SECONDS: Final = 150
-"""The agent touches the file each minute while it sees processes."""
-_MACHINE_ID: Final = "/etc/machine-id"
-_HOST_MACHINE_ID: Final = f"/host{_MACHINE_ID}"
+_NONROOT_UID: Final = 65532
+_ALIVE_FILE: Final = "/run/reclaim-agent/alive"
+_ALIVE_MAX_AGE: Final = 150
+"""Maximum age in seconds of the readiness file. The agent touches it every minute while it can see processes."""
+_MACHINE_ID_PATH: Final = "/etc/machine-id"
+_MACHINE_ID_MOUNT: Final = f"/host{_MACHINE_ID_PATH}"
 
 
-def agent_objects(place: Place, image: str = IMAGE, *, older_kernels: bool = False) -> list[JsonObject]:
-    """Everything, in an order in which it can be applied.
+def agent_objects(
+    namespaces: InstallNamespaces, image: str = IMAGE, *, older_kernels: bool = False
+) -> list[JsonObject]:
+    """Return all of the agent's manifests, in the order in which to apply them.
 
     Args:
-        place: where the manager runs, which writes the agents' configuration.
-        image: the manager's; the agent is in it.
-        older_kernels: for machines with a kernel before 6.6, see `agent_daemon_set`.
+        namespaces: The installation's namespaces. The operator needs access to write the agents' configuration.
+        image: The operator's image, which also contains the agent.
+        older_kernels: See `agent_daemon_set`.
     """
     return [
         *agent_account(),
-        *agent_roles(place),
+        *agent_roles(namespaces),
         *agent_policy(),
         agent_daemon_set(image, older_kernels=older_kernels),
     ]
 
 
 def agent_account() -> list[JsonObject]:
-    """The agents' namespace and service account.
+    """Return the agents' Namespace and ServiceAccount.
 
-    Only the host's own namespaces of processes and of the network have the kernel's process events, and no pod
-    security profile but `privileged` allows them. So nothing else belongs into this namespace.
+    Kernel process events are available only in the host's PID and network namespaces, which require the `privileged`
+    Pod Security level. Do not run anything else in this namespace.
     """
     levels = {f"pod-security.kubernetes.io/{mode}": "privileged" for mode in ("enforce", "audit", "warn")}
     return [
@@ -79,9 +83,9 @@ def agent_account() -> list[JsonObject]:
 
 
 def agent_policy() -> list[JsonObject]:
-    """The policy that holds an agent to its own node and its three annotations, and what puts it into force."""
-    told = f"request.userInfo.extra['{_NODE_OF_TOKEN}']"
-    ours = ", ".join(f"'{key}'" for key in ANNOTATIONS)
+    """Return the policy and binding that restrict an agent to three annotations on its own node."""
+    token_nodes = f"request.userInfo.extra['{_TOKEN_NODE_NAME}']"
+    allowed_keys = ", ".join(f"'{key}'" for key in AGENT_ANNOTATIONS)
     annotations = "has({0}.metadata.annotations) ? {0}.metadata.annotations : {{}}"
     spec = {
         "failurePolicy": "Fail",
@@ -100,58 +104,69 @@ def agent_policy() -> list[JsonObject]:
             {
                 "name": "nodes",
                 "expression": (
-                    f"has(request.userInfo.extra) && '{_NODE_OF_TOKEN}' in request.userInfo.extra ? {told} : []"
+                    f"has(request.userInfo.extra) && '{_TOKEN_NODE_NAME}' in request.userInfo.extra ? {token_nodes} : []"
                 ),
             },
-            {"name": "ours", "expression": f"[{ours}]"},
+            {"name": "ours", "expression": f"[{allowed_keys}]"},
             {"name": "before", "expression": annotations.format("oldObject")},
             {"name": "after", "expression": annotations.format("object")},
         ],
         "validations": [
-            _rule("request.operation == 'UPDATE'", "an agent only changes its node"),
-            _rule("variables.nodes == [request.name]", "an agent only changes the node that its token is bound to"),
-            _rule(
+            _validation("request.operation == 'UPDATE'", "an agent only changes its node"),
+            _validation(
+                "variables.nodes == [request.name]", "an agent only changes the node that its token is bound to"
+            ),
+            _validation(
                 "variables.after.all(key, key in variables.ours || "
                 "key in variables.before && variables.before[key] == variables.after[key])"
                 " && variables.before.all(key, key in variables.ours || key in variables.after)",
-                f"of its node an agent only changes the annotations {', '.join(ANNOTATIONS)}",
+                f"of its node an agent only changes the annotations {', '.join(AGENT_ANNOTATIONS)}",
             ),
-            *(_rule(_same(path), f"an agent does not change {path} of its node") for path in _KEPT),
+            *(
+                _validation(_is_unchanged_cel(path), f"an agent does not change {path} of its node")
+                for path in _PROTECTED_FIELDS
+            ),
         ],
     }
     return [
-        {"apiVersion": _ADMISSION, "kind": "ValidatingAdmissionPolicy", "metadata": _metadata(POLICY), "spec": spec},
         {
-            "apiVersion": _ADMISSION,
+            "apiVersion": _ADMISSION_API_VERSION,
+            "kind": "ValidatingAdmissionPolicy",
+            "metadata": _metadata(AGENT_POLICY_NAME),
+            "spec": spec,
+        },
+        {
+            "apiVersion": _ADMISSION_API_VERSION,
             "kind": "ValidatingAdmissionPolicyBinding",
-            "metadata": _metadata(POLICY),
-            "spec": {"policyName": POLICY, "validationActions": ["Deny"]},
+            "metadata": _metadata(AGENT_POLICY_NAME),
+            "spec": {"policyName": AGENT_POLICY_NAME, "validationActions": ["Deny"]},
         },
     ]
 
 
 def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> JsonObject:
-    """The agent on every node with its label, which the manager sets where an owner asks for it.
+    """Return the DaemonSet. It runs on the nodes that the operator has labeled for the agent.
 
     Args:
-        image: the manager's.
-        older_kernels: before 6.6, and on some later ones, the kernel tells of processes only to root with NET_ADMIN;
-            without them the agent looks at all processes four times a second.
+        image: The operator's image.
+        older_kernels: Run as root with NET_ADMIN. Kernels before 6.6, and some later ones, require this for process
+            events. Without events, the agent polls all processes four times a second.
     """
-    user = 0 if older_kernels else _USER
+    user = 0 if older_kernels else _NONROOT_UID
     capabilities = {"drop": ["ALL"], **({"add": ["NET_ADMIN"]} if older_kernels else {})}
     container = {
         "name": "agent",
         "image": image,
-        "args": ["agent", f"--alive-file={_ALIVE}", f"--machine-id-path={_HOST_MACHINE_ID}"],
+        "args": ["agent", f"--alive-file={_ALIVE_FILE}", f"--machine-id-path={_MACHINE_ID_MOUNT}"],
         "env": [{"name": "NODE_NAME", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
-        # Without a port: on the host's network it could be taken. The file is touched while processes are seen.
+        # An exec probe needs no port, which might be in use on the host network. The agent touches the file while it
+        # can see processes.
         "readinessProbe": {
             "exec": {
                 "command": [
                     "sh",
                     "-c",
-                    f"test $(($(date +%s) - $(stat -c %Y {_ALIVE}))) -lt {_ALIVE_SECONDS}",
+                    f"test $(($(date +%s) - $(stat -c %Y {_ALIVE_FILE}))) -lt {_ALIVE_MAX_AGE}",
                 ]
             },
             "periodSeconds": 30,
@@ -164,8 +179,8 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
             "capabilities": capabilities,
         },
         "volumeMounts": [
-            {"name": "machine-id", "mountPath": _HOST_MACHINE_ID, "readOnly": True},
-            {"name": "run", "mountPath": _ALIVE.rpartition("/")[0]},
+            {"name": "machine-id", "mountPath": _MACHINE_ID_MOUNT, "readOnly": True},
+            {"name": "run", "mountPath": _ALIVE_FILE.rpartition("/")[0]},
         ],
     }
     pod = {
@@ -188,8 +203,8 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
         },
         "containers": [container],
         "volumes": [
-            # A file that must be there: the agent writes to no node but that of this machine.
-            {"name": "machine-id", "hostPath": {"path": _MACHINE_ID, "type": "File"}},
+            # The file must exist. The agent uses the machine ID to verify that it annotates its own machine's node.
+            {"name": "machine-id", "hostPath": {"path": _MACHINE_ID_PATH, "type": "File"}},
             {"name": "run", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}},
         ],
     }
@@ -208,11 +223,48 @@ def _metadata(name: str, **labels: str) -> JsonObject:
     return {"name": name, "labels": {**AGENT_LABELS, **labels}}
 
 
-def _rule(expression: str, message: str) -> JsonObject:
+def _validation(expression: str, message: str) -> JsonObject:
     return {"expression": expression, "message": message, "reason": "Forbidden"}
 
 
-def _same(path: str) -> str:
-    """That a field which may be missing is as it was."""
+def _is_unchanged_cel(path: str) -> str:
+    """Return a CEL expression that is true if an optional field is unchanged."""
     new, old = f"object.{path}", f"oldObject.{path}"
     return f"has({new}) == has({old}) && (!has({new}) || {new} == {old})"
+
+
+_REQUESTED_NODES_TEMPLATE: Final = (
+    f'{{{{range .items}}}}{{{{if exists .metadata "annotations" "{names.ANNOTATION_RECLAIM_REQUESTED}"}}}}'
+    "{{.metadata.name}} {{end}}{{end}}"
+)
+
+
+def agent_teardown_script(*, with_requests: bool = False) -> Iterator[str]:
+    """Yield the lines of an idempotent `sh` script that removes the agent and its labels.
+
+    The agents are deleted first, so that they cannot make new requests. The node label is removed after the other
+    objects, because the operator restores it while the agents' namespace exists.
+
+    Args:
+        with_requests: Also remove reclaim requests that the operator has not handled. Otherwise the script lists those
+            nodes.
+    """
+    delete_command = "kubectl delete --ignore-not-found"
+    yield "set -eu"
+    yield f"{delete_command} namespace/{names.AGENT_NAMESPACE}"
+    for body in agent_objects(InstallNamespaces()):
+        metadata = body["metadata"]
+        namespace = metadata.get("namespace")
+        if body["kind"] != "Namespace" and namespace != names.AGENT_NAMESPACE:
+            namespace_flag = f" --namespace={namespace}" if namespace else ""
+            yield f"{delete_command}{namespace_flag} {body['kind'].lower()}/{metadata['name']}"
+    yield f"kubectl label nodes --all {names.LABEL_RECLAIM_AGENT}-"
+    remove_annotations = " ".join(f"{key}-" for key in AGENT_ANNOTATIONS)
+    if with_requests:
+        yield f"kubectl annotate nodes --all {remove_annotations}"
+        return
+    yield f"asked=$(kubectl get nodes -o go-template='{_REQUESTED_NODES_TEMPLATE}')"
+    yield (
+        'test -z "$asked" || echo "the owners of these nodes want them back, and no manager has taken that down: $asked'
+        f'(kubectl annotate nodes NODE {remove_annotations} forgets it)" >&2'
+    )

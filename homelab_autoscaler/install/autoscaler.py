@@ -1,21 +1,21 @@
-"""Rights of the Cluster Autoscaler that can be installed with the manager.
+"""The RBAC permissions of the optional bundled Cluster Autoscaler.
 
-It fills a cache of every kind that the scheduler looks at before its first loop: with one right too few it runs, looks
-healthy, and never scales.
+Before its first loop, Cluster Autoscaler syncs an informer for every kind that the scheduler uses. If one permission is
+missing, it appears healthy but never scales.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from homelab_autoscaler.install.rights import Right, Scope
+from homelab_autoscaler.install.permissions import Permission, PermissionScope
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
-"""Its Deployment, account, roles and Lease: not the usual name, which another autoscaler of the cluster may have."""
-SINCE_MINOR: Final = {"volumeattachments": 32, "deviceclasses": 35, "resourceclaims": 35, "resourceslices": 35}
-"""What only later releases read, with the first that does."""
+"""The name of its Deployment, ServiceAccount, roles and Lease. It avoids a clash with another Cluster Autoscaler."""
+FIRST_MINOR_VERSION: Final = {"volumeattachments": 32, "deviceclasses": 35, "resourceclaims": 35, "resourceslices": 35}
+"""Resources that only newer releases read, with the first minor version that does."""
 
-_CACHED: Final = {
+_WATCHED_RESOURCES: Final = {
     "": ("namespaces", "persistentvolumeclaims", "persistentvolumes", "pods", "replicationcontrollers", "services"),
     "apps": ("daemonsets", "replicasets", "statefulsets"),
     "batch": ("jobs",),
@@ -24,22 +24,38 @@ _CACHED: Final = {
     "resource.k8s.io": ("deviceclasses", "resourceclaims", "resourceslices"),
 }
 
-AUTOSCALER_RIGHTS: Final = (
+AUTOSCALER_PERMISSIONS: Final = (
     *(
-        Right(
-            Scope.CLUSTER, group, resource, ("get", "list", "watch"), "where a pod would fit, and whether it may move"
+        Permission(
+            PermissionScope.CLUSTER,
+            group,
+            resource,
+            ("get", "list", "watch"),
+            "simulate scheduling and check whether pods can move",
         )
-        for group, resources in _CACHED.items()
+        for group, resources in _WATCHED_RESOURCES.items()
         for resource in resources
     ),
-    Right(Scope.CLUSTER, "", "nodes", ("get", "list", "update", "watch"), "its taints on nodes that are to go"),
-    Right(Scope.CLUSTER, "", "pods/eviction", ("create",), "its drain"),
-    Right(Scope.CLUSTER, "", "pods/status", ("update",), "conditions of pods that wait"),
-    Right(Scope.CLUSTER, "", "events", ("create", "patch"), "why a pod does or does not bring a machine"),
-    Right(Scope.OWN, "", "configmaps", ("create", "list", "watch"), "its status; the priority expander's settings"),
-    Right(Scope.OWN, "", "configmaps", ("delete", "get", "update"), "its status", ("cluster-autoscaler-status",)),
-    Right(Scope.OWN, "coordination.k8s.io", "leases", ("create",), "election"),
-    Right(Scope.OWN, "coordination.k8s.io", "leases", ("get", "update"), "election", (AUTOSCALER,)),
+    Permission(PermissionScope.CLUSTER, "", "nodes", ("get", "list", "update", "watch"), "taint nodes for scale-down"),
+    Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
+    Permission(PermissionScope.CLUSTER, "", "pods/status", ("update",), "conditions of pending pods"),
+    Permission(PermissionScope.CLUSTER, "", "events", ("create", "patch"), "report whether a pod triggered a scale-up"),
+    Permission(
+        PermissionScope.MANAGER,
+        "",
+        "configmaps",
+        ("create", "list", "watch"),
+        "status; priority expander configuration",
+    ),
+    Permission(
+        PermissionScope.MANAGER, "", "configmaps", ("delete", "get", "update"), "status", ("cluster-autoscaler-status",)
+    ),
+    Permission(PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("create",), "leader election"),
+    Permission(
+        PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("get", "update"), "leader election", (AUTOSCALER,)
+    ),
 )
-FLAGS_RIGHT: Final = Right(Scope.OWN, "apps", "deployments", ("get",), "which startup taints it knows", (AUTOSCALER,))
-"""What the manager needs for `--autoscaler`."""
+READ_AUTOSCALER_FLAGS: Final = Permission(
+    PermissionScope.MANAGER, "apps", "deployments", ("get",), "read the --startup-taint flags", (AUTOSCALER,)
+)
+"""The permission that the operator needs for `--autoscaler`."""

@@ -1,11 +1,12 @@
-"""From v1alpha1 to v2alpha1: what becomes of the Groups and Nodes that somebody keeps in files.
+"""Converts v1alpha1 Group and Node manifests to v2alpha1, with notes for the user.
 
-In v1alpha1 a slot said itself whether its machine was to be on (`spec.powerState`). In v2alpha1 no field asks for a
-machine: a NodeClaim does. So nothing that a file declares can be carried over as a wish, and what is left out is told.
+In v1alpha1, a slot's `spec.powerState` requested power. In v2alpha1 only a NodeClaim does, so the desired power state
+cannot be converted. The notes list dropped fields, and differences that affect the user's power scripts.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -14,21 +15,20 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.group import GroupSpec
 from homelab_api.v2alpha1.node import Pricing, SlotSpec
 from homelab_api.v2alpha1.pod import MinimalPodSpec, Volume
-from homelab_autoscaler.install.scripts import script_notes
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from homelab_api.meta import JsonObject, KubeModel
 
 OLD_VERSION: Final = f"{names.GROUP}/v1alpha1"
 _OLD_GROUP_LABEL: Final = "group"
-_OF_THE_SERVER: Final = frozenset(
+_SERVER_SET_METADATA: Final = frozenset(
     {"creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"}
 )
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
-_ON: Final = ("on", "true", True)  # YAML reads an unquoted `on` as true
-_SCALING: Final = (
+_POWER_ON_VALUES: Final = ("on", "true", True)  # YAML parses an unquoted `on` as true.
+_SCALING_FIELDS: Final = (
     "scaleDownUtilizationThreshold",
     "scaleDownGpuUtilizationThreshold",
     "scaleDownUnneededTime",
@@ -40,47 +40,48 @@ _SCALING: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class Migrated:
-    """One object as v2alpha1 has it.
+class MigrationResult:
+    """An object converted to v2alpha1.
 
     Attributes:
-        body: to be applied.
-        notes: what was left out, added or has to be looked at, a sentence each.
+        body: The manifest to apply.
+        notes: One sentence for each field that was dropped or added, or that needs review.
     """
 
     body: JsonObject
     notes: tuple[str, ...]
 
 
-def migrated(old: JsonObject, namespace: str = "") -> Migrated:
-    """The v2alpha1 form of a Group or Node of v1alpha1. The values themselves are judged by the API server.
+def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
+    """Convert a v1alpha1 Group or Node to v2alpha1. Validating the values is left to the API server.
 
     Args:
-        old: the object of v1alpha1.
-        namespace: where it is to be now; "" keeps the namespace that it has.
+        old: The v1alpha1 object.
+        namespace: The new namespace, or "" to keep the current one.
 
     Raises:
-        ValueError: it is neither, or has no name, or a part of it is no mapping where one belongs.
+        ValueError: The object has another kind or version, has no name, or has a field that should be a mapping and is
+            not.
     """
     kind = old.get("kind")
     if old.get("apiVersion") != OLD_VERSION or kind not in {"Group", "Node"}:
         raise ValueError(f"{old.get('apiVersion')} {kind} is no Group or Node of {OLD_VERSION}")
     notes: list[str] = []
-    metadata = _metadata(_mapping(old, "metadata"), notes)
-    notes.append(_place(metadata, namespace))
-    spec = _mapping(old, "spec")
-    new = _slot(spec, metadata, notes) if kind == "Node" else _group(spec, metadata, notes)
+    metadata = _migrate_metadata(_get_mapping(old, "metadata"), notes)
+    notes.append(_set_namespace(metadata, namespace))
+    spec = _get_mapping(old, "spec")
+    new = _migrate_slot_spec(spec, metadata, notes) if kind == "Node" else _migrate_group_spec(spec, metadata, notes)
     if old.get("status"):
         notes.append("status is left out: it is observed anew")
     api_version = (Node if kind == "Node" else Group).resource.api_version
     body = {"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": new}
-    return Migrated(body, tuple(notes))
+    return MigrationResult(body, tuple(notes))
 
 
-def _metadata(old: JsonObject, notes: list[str]) -> JsonObject:
+def _migrate_metadata(old: JsonObject, notes: list[str]) -> JsonObject:
     if not isinstance(old.get("name"), str) or not old["name"]:
         raise ValueError("metadata.name is missing")
-    metadata = {key: value for key, value in old.items() if key not in _OF_THE_SERVER}
+    metadata = {key: value for key, value in old.items() if key not in _SERVER_SET_METADATA}
     notes.extend(
         f"metadata.{key} is left out: what v1alpha1 put there would never be taken off again"
         for key in ("finalizers", "ownerReferences")
@@ -88,23 +89,26 @@ def _metadata(old: JsonObject, notes: list[str]) -> JsonObject:
     )
     for key in ("annotations", "labels"):
         if key in metadata:
-            metadata[key] = dict(_mapping(metadata, key))
+            metadata[key] = dict(_get_mapping(metadata, key))
     metadata.get("annotations", {}).pop(_LAST_APPLIED, None)
     if not metadata.get("annotations"):
         metadata.pop("annotations", None)
     return metadata
 
 
-def _place(metadata: JsonObject, namespace: str) -> str:
-    """Nobody tells an object in a namespace that no manager serves, so the namespace is said aloud."""
-    before = metadata.get("namespace")
+def _set_namespace(metadata: JsonObject, namespace: str) -> str:
+    """Set the namespace if one is given, and return a note about it.
+
+    There is always a note, because an object in a namespace that the operator does not watch is silently ignored.
+    """
+    old_namespace = metadata.get("namespace")
     if namespace:
         metadata["namespace"] = namespace
-        moved = f': it was "{before}", and Secrets and ConfigMaps that it names have to be there too'
-        return f'metadata.namespace is "{namespace}"{moved if before not in {None, namespace} else ""}'
-    if before:
+        moved = f': it was "{old_namespace}", and Secrets and ConfigMaps that it names have to be there too'
+        return f'metadata.namespace is "{namespace}"{moved if old_namespace not in {None, namespace} else ""}'
+    if old_namespace:
         return (
-            f'metadata.namespace "{before}" is kept: a manager has to serve it (its flag --namespace), or give '
+            f'metadata.namespace "{old_namespace}" is kept: a manager has to serve it (its flag --namespace), or give '
             "`migrate --namespace` the one that is served"
         )
     return (
@@ -113,9 +117,9 @@ def _place(metadata: JsonObject, namespace: str) -> str:
     )
 
 
-def _slot(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
-    wishes = ("powerState", "desiredPowerState")
-    notes.extend(_wish(field, old[field], metadata["name"]) for field in wishes if field in old)
+def _migrate_slot_spec(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
+    power_fields = ("powerState", "desiredPowerState")
+    notes.extend(_power_state_note(field, old[field], metadata["name"]) for field in power_fields if field in old)
     labels = metadata.setdefault("labels", {})
     group = labels.pop(_OLD_GROUP_LABEL, None)
     if group is not None and labels.setdefault(names.LABEL_GROUP, group) == group:
@@ -124,17 +128,17 @@ def _slot(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject
         notes.append(f'label "{_OLD_GROUP_LABEL}: {group}" is left out: "{names.LABEL_GROUP}" says otherwise')
     if names.LABEL_GROUP not in labels:
         notes.append(f'no label says which pool it belongs to: set "{names.LABEL_GROUP}" to the name of a Group')
-    new = _kept(old, SlotSpec, "spec", notes, ignore=wishes)
+    new = _keep_known_fields(old, SlotSpec, "spec", notes, ignore=power_fields)
     if "pricing" in new:
-        new["pricing"] = _kept(_mapping(new, "pricing"), Pricing, "spec.pricing", notes)
+        new["pricing"] = _keep_known_fields(_get_mapping(new, "pricing"), Pricing, "spec.pricing", notes)
     for field in ("startupPodSpec", "shutdownPodSpec"):
         if field in new:
-            new[field] = _pod(_mapping(new, field), f"spec.{field}", notes)
+            new[field] = _migrate_pod_spec(_get_mapping(new, field), f"spec.{field}", notes)
     return new
 
 
-def _wish(field: str, value: object, name: str) -> str:
-    if value in _ON:
+def _power_state_note(field: str, value: object, name: str) -> str:
+    if value in _POWER_ON_VALUES:
         return (
             f"spec.{field} asked for the machine to be on, and no field does that any more: if the autoscaler is not "
             f"to decide, keep it on with `homelab-autoscaler claim {name}`"
@@ -142,12 +146,14 @@ def _wish(field: str, value: object, name: str) -> str:
     return f"spec.{field} is left out: a machine is off while no NodeClaim names its slot"
 
 
-def _pod(old: JsonObject, path: str, notes: list[str]) -> JsonObject:
-    new = _kept(old, MinimalPodSpec, path, notes)
+def _migrate_pod_spec(old: JsonObject, path: str, notes: list[str]) -> JsonObject:
+    new = _keep_known_fields(old, MinimalPodSpec, path, notes)
     if "volumes" in new:
         new["volumes"] = [
-            _kept(_item(entry, f"{path}.volumes[{place}]"), Volume, f"{path}.volumes[{place}]", notes)
-            for place, entry in enumerate(new["volumes"])
+            _keep_known_fields(
+                _require_mapping(entry, f"{path}.volumes[{index}]"), Volume, f"{path}.volumes[{index}]", notes
+            )
+            for index, entry in enumerate(new["volumes"])
         ]
     if "serviceAccount" in new:
         notes.append(
@@ -158,7 +164,7 @@ def _pod(old: JsonObject, path: str, notes: list[str]) -> JsonObject:
     return new
 
 
-def _group(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
+def _migrate_group_spec(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
     name = metadata["name"]
     if old.get("name", name) != name:
         notes.append(
@@ -169,8 +175,8 @@ def _group(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObjec
             "spec.nodeSelector is left out: slots belong to a pool by their own label. What its nodes carry "
             "belongs into spec.nodeLabels, what a new one will carry into spec.template.labels"
         )
-    new = _kept(old, GroupSpec, "spec", notes, ignore=("name", "nodeSelector"))
-    if any(field in new for field in _SCALING):
+    new = _keep_known_fields(old, GroupSpec, "spec", notes, ignore=("name", "nodeSelector"))
+    if any(field in new for field in _SCALING_FIELDS):
         notes.append(
             "scaling options are kept, but an autoscaler from 1.35 on that is told any of them may ask for a machine "
             "too many: prefer the autoscaler's own flags"
@@ -180,10 +186,13 @@ def _group(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObjec
     return new
 
 
-def _kept(
+def _keep_known_fields(
     old: JsonObject, model: type[KubeModel], path: str, notes: list[str], *, ignore: Iterable[str] = ()
 ) -> JsonObject:
-    """The fields that there still are and that say something: v1alpha1 wrote "" or null where nothing was meant."""
+    """Return the fields that `model` still has, and add a note for each unknown field.
+
+    Empty strings and nulls are dropped, because v1alpha1 used them for unset fields.
+    """
     known = {field.alias or name for name, field in model.model_fields.items()}
     notes.extend(
         f"{path}.{key} is left out: there is no such field" for key in old if key not in known and key not in ignore
@@ -191,11 +200,85 @@ def _kept(
     return {key: value for key, value in old.items() if key in known and value not in (None, "")}
 
 
-def _mapping(owner: JsonObject, key: str) -> JsonObject:
-    return _item(owner.get(key) or {}, key)
+def _get_mapping(parent: JsonObject, key: str) -> JsonObject:
+    return _require_mapping(parent.get(key) or {}, key)
 
 
-def _item(value: object, path: str) -> JsonObject:
+def _require_mapping(value: object, path: str) -> JsonObject:
     if not isinstance(value, dict):
-        raise ValueError(f"{path} is no mapping")  # noqa: TRY004 - a wrong document, not a wrong call
+        raise ValueError(f"{path} is no mapping")  # noqa: TRY004 - invalid input, not a programming error
     return value
+
+
+_DEFAULT_TIMEOUT_SECONDS: Final = 300
+_USES_API_SERVER: Final = re.compile(r"\b(kubectl|helm|flux|argocd)\b|kubernetes\.default|serviceaccount/token")
+_NEEDS_ROOT: Final = re.compile(
+    r"\b(apt-get|apt|apk|dnf|yum|sudo|chown|mount|modprobe|ether-wake|etherwake|tcpdump|nsenter|chroot)\b|/dev/|/var/lib/"
+)
+_NEEDS_HOME: Final = re.compile(
+    r"~/|\$\{?HOME\b|/root\b|\b(ssh|scp|sftp|ssh-keyscan|pip|npm|git|ansible(-playbook)?)\b"
+)
+_USES_PING: Final = re.compile(r"\bping\b")
+_DRIVER_PATTERNS: Final = {
+    "redfish": re.compile(r"redfish", re.IGNORECASE),
+    "ipmi": re.compile(r"\bipmi(tool|power)?\b"),
+    "wakeOnLan": re.compile(r"\b(wakeonlan|ether-?wake|wol)\b"),
+    "proxmox": re.compile(r"\bqm +(start|shutdown|stop)\b|api2/json"),
+    "mqtt": re.compile(r"\bmosquitto_pub\b"),
+    "snmp": re.compile(r"\bsnmpset\b"),
+    "talos": re.compile(r"\btalosctl\b"),
+    "plug": re.compile(r"/rpc/Switch\.Set|/relay/\d|/cm\?cmnd=|api/services/switch"),
+    "ssh": re.compile(r"\bssh\b"),
+}
+"""For each built-in driver, a pattern for scripts that it could replace. The first match is suggested."""
+_SLEEP_COMMAND: Final = re.compile(r"\bsleep +(\d{1,9})(m?)\b")
+
+
+def script_notes(pod: JsonObject) -> Iterator[str]:
+    """Yield a note for each difference from v1alpha1 that affects the pod's script.
+
+    This is a keyword search in the command, the arguments and the image name. Scripts inside the image are not
+    inspected.
+
+    Args:
+        pod: A MinimalPodSpec, as parsed from YAML.
+    """
+    script = " ".join(str(word) for field in ("command", "args") for word in _as_list(pod.get(field)))
+    script += " " + str(pod.get("image", ""))
+    driver = next((name for name, pattern in _DRIVER_PATTERNS.items() if pattern.search(script)), None)
+    if driver is not None:
+        yield f"`power.{driver}` of the slot may do what this script does: see docs/power"
+    yield "it runs as user 65532 and never as root, without capabilities, whatever the image says"
+    hit = _NEEDS_ROOT.search(script)
+    if hit:
+        yield f'"{hit.group().strip()}" needs root or a right that the pod does not have: prepare the image instead'
+    hit = _USES_PING.search(script)
+    if hit:
+        yield '"ping" needs a raw socket in many images, and there is none: ask a port or the machine\'s BMC instead'
+    hit = _NEEDS_HOME.search(script)
+    if hit:
+        yield (
+            f'"{hit.group().strip()}" looks for a home directory, and user 65532 has none that it can write: set the '
+            "variable HOME to /tmp, and give ssh its files by options (-o UserKnownHostsFile=/tmp/known_hosts, -i PATH)"
+        )
+    if pod.get("timeoutSeconds") is None:
+        sleep_seconds = sum(int(number) * (60 if minutes else 1) for number, minutes in _SLEEP_COMMAND.findall(script))
+        sleep_note = (
+            f", and it sleeps for {sleep_seconds} s at least" if sleep_seconds >= _DEFAULT_TIMEOUT_SECONDS else ""
+        )
+        yield f"it is ended after {_DEFAULT_TIMEOUT_SECONDS} s{sleep_note}: set timeoutSeconds if it may take longer"
+    hit = _USES_API_SERVER.search(script)
+    if hit and not pod.get("serviceAccount"):
+        yield (
+            f'"{hit.group().strip()}" has to log in to the API server, and the pod gets no token: set '
+            "serviceAccount, and start the manager with --allowed-service-account for that account"
+        )
+    elif hit:
+        yield (
+            f'"{hit.group().strip()}" logs in as "{pod["serviceAccount"]}", whose token ends with the time that the '
+            "script has"
+        )
+
+
+def _as_list(value: object) -> list[object]:
+    return value if isinstance(value, list) else []

@@ -1,4 +1,4 @@
-"""A pool for nodes that are there already: its Group and slots, with what nobody but their owner knows left open."""
+"""Generates a Group and slots for existing nodes, with placeholders for the values that the user must supply."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.provider.template import quantity, valid_quantities
+from homelab_autoscaler.provider.template import parse_quantity, valid_quantities
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -16,21 +16,21 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject
 
-UNKNOWN: Final = "REPLACE-ME"
-"""Stands for what has to be written by hand. No field that it stands in takes it: the API server names each."""
-_SECRET: Final = {"secretName": UNKNOWN}
-DRIVERS: Final[Mapping[str, JsonObject]] = {
-    "redfish": {"redfish": {"address": UNKNOWN, **_SECRET}},
-    "ipmi": {"ipmi": {"address": UNKNOWN, **_SECRET}},
+PLACEHOLDER: Final = "REPLACE-ME"
+"""Marks a value that the user must fill in. It is invalid in every field, so the API server reports each one."""
+_SECRET: Final = {"secretName": PLACEHOLDER}
+DRIVER_TEMPLATES: Final[Mapping[str, JsonObject]] = {
+    "redfish": {"redfish": {"address": PLACEHOLDER, **_SECRET}},
+    "ipmi": {"ipmi": {"address": PLACEHOLDER, **_SECRET}},
     "wakeOnLan": {
-        "startup": {"wakeOnLan": {"mac": UNKNOWN}},
-        "shutdown": {"ssh": {"host": UNKNOWN, "hostKey": UNKNOWN, **_SECRET}},
+        "startup": {"wakeOnLan": {"mac": PLACEHOLDER}},
+        "shutdown": {"ssh": {"host": PLACEHOLDER, "hostKey": PLACEHOLDER, **_SECRET}},
     },
 }
-"""How machines are switched, by the word for it, with everything open that only their owner knows."""
+"""The `spec.power` template for each value of `--driver`."""
 _RESOURCES: Final = ("cpu", "memory", "pods")
-_LONGEST_NAME: Final = 40
-_CLOUDS: Final = (
+_MAX_SLOT_NAME_LENGTH: Final = 40
+_CLOUD_PROVIDER_PREFIXES: Final = (
     "aws://",
     "azure://",
     "digitalocean://",
@@ -41,65 +41,75 @@ _CLOUDS: Final = (
     "oci://",
     "vultr://",
 )
-"""Whose machines have another autoscaler, and a bill."""
+"""The providerID prefixes of cloud VMs. These are billed and scaled by their own autoscaler."""
 
 
 @dataclass(slots=True)
-class FoundPool:
-    """What came of a look at nodes.
+class GeneratedPool:
+    """The manifests generated from a set of nodes.
 
     Attributes:
-        objects: the Group and its slots, to be completed and applied.
-        left_out: node to the reason why it gets no slot.
+        objects: The Group and its slots, to be completed and applied.
+        skipped: The reason why a node has no slot, by node name.
     """
 
     objects: list[JsonObject] = field(default_factory=list)
-    left_out: dict[str, str] = field(default_factory=dict)
+    skipped: dict[str, str] = field(default_factory=dict)
 
 
-def pool_of(  # noqa: PLR0917 - facts of the cluster, then what was asked for
-    nodes: Iterable[CoreNode], slots: Sequence[Node], own_nodes: frozenset[str], name: str, namespace: str, driver: str
-) -> FoundPool:
-    """Declare nodes as a pool. Its machines are kept on: they are adopted, and go when the autoscaler says so.
+def generate_pool(  # noqa: PLR0917 - cluster state, then the user's options
+    nodes: Iterable[CoreNode],
+    slots: Sequence[Node],
+    manager_nodes: frozenset[str],
+    name: str,
+    namespace: str,
+    driver: str,
+) -> GeneratedPool:
+    """Generate a pool from nodes. Running machines are adopted and stay on until they are scaled down.
 
     Args:
-        nodes: those that were selected.
-        slots: every slot that there is.
-        own_nodes: the nodes that run managers.
-        name: of the Group.
-        namespace: of all objects.
-        driver: a key of DRIVERS.
+        nodes: The selected nodes.
+        slots: All existing slots.
+        manager_nodes: The names of the nodes that run the operator.
+        name: The name of the Group.
+        namespace: The namespace of all generated objects.
+        driver: A key of `DRIVER_TEMPLATES`.
     """
-    pool = FoundPool()
-    taken = {slot.spec.kubernetes_node_name: f"{slot.namespace}/{slot.name}" for slot in slots}
-    chosen = []
+    pool = GeneratedPool()
+    slot_by_node = {slot.spec.kubernetes_node_name: f"{slot.namespace}/{slot.name}" for slot in slots}
+    eligible = []
     for node in sorted(nodes, key=lambda node: node.name):
-        reason = _unfit(node, taken, own_nodes)
+        reason = _skip_reason(node, slot_by_node, manager_nodes)
         if reason:
-            pool.left_out[node.name] = reason
+            pool.skipped[node.name] = reason
         else:
-            chosen.append(node)
-    if chosen:
-        pool.objects = [_group(chosen, name, namespace), *(_slot(node, name, namespace, driver) for node in chosen)]
+            eligible.append(node)
+    if eligible:
+        pool.objects = [
+            _group_manifest(eligible, name, namespace),
+            *(_slot_manifest(node, name, namespace, driver) for node in eligible),
+        ]
     return pool
 
 
-def _unfit(node: CoreNode, taken: Mapping[str, str], own_nodes: frozenset[str]) -> str:
+def _skip_reason(node: CoreNode, slot_by_node: Mapping[str, str], manager_nodes: frozenset[str]) -> str:
     if marker := control_plane_marker(node):
         return f"is part of the control plane ({marker}), which must stay on"
-    if node.name in own_nodes:
+    if node.name in manager_nodes:
         return "runs the manager, which would switch itself off"
-    if node.name in taken:
-        return f"slot {taken[node.name]} has it"
-    if node.spec.provider_id.startswith(_CLOUDS):
+    if node.name in slot_by_node:
+        return f"slot {slot_by_node[node.name]} has it"
+    if node.spec.provider_id.startswith(_CLOUD_PROVIDER_PREFIXES):
         return f"belongs to a cloud ({node.spec.provider_id})"
     return ""
 
 
-def _group(nodes: Sequence[CoreNode], name: str, namespace: str) -> JsonObject:
-    """The least that any of the machines has: the autoscaler must not plan for more."""
-    offered = [valid_quantities(node.status.allocatable or node.status.capacity) for node in nodes]
-    capacity = {name: min((each.get(name, "0") for each in offered), key=quantity) for name in _RESOURCES}
+def _group_manifest(nodes: Sequence[CoreNode], name: str, namespace: str) -> JsonObject:
+    """Return the Group. Its template has the smallest node's resources, so that pods fit on any machine."""
+    node_resources = [valid_quantities(node.status.allocatable or node.status.capacity) for node in nodes]
+    capacity = {
+        name: min((resources.get(name, "0") for resources in node_resources), key=parse_quantity) for name in _RESOURCES
+    }
     return {
         "apiVersion": Group.resource.api_version,
         "kind": Group.resource.kind,
@@ -108,7 +118,7 @@ def _group(nodes: Sequence[CoreNode], name: str, namespace: str) -> JsonObject:
     }
 
 
-def _slot(node: CoreNode, group: str, namespace: str, driver: str) -> JsonObject:
+def _slot_manifest(node: CoreNode, group: str, namespace: str, driver: str) -> JsonObject:
     return {
         "apiVersion": Node.resource.api_version,
         "kind": Node.resource.kind,
@@ -117,10 +127,10 @@ def _slot(node: CoreNode, group: str, namespace: str, driver: str) -> JsonObject
             "namespace": namespace,
             "labels": {names.LABEL_GROUP: group},
         },
-        "spec": {"kubernetesNodeName": node.name, "power": DRIVERS[driver]},
+        "spec": {"kubernetesNodeName": node.name, "power": DRIVER_TEMPLATES[driver]},
     }
 
 
 def _slot_name(node: str) -> str:
-    """The node's name, or what of it fits: claims and Jobs are named after a slot."""
-    return node if len(node) <= _LONGEST_NAME else node[:_LONGEST_NAME].rstrip("-.")
+    """Return the node name, truncated if necessary. Claim and Job names are derived from the slot name."""
+    return node if len(node) <= _MAX_SLOT_NAME_LENGTH else node[:_MAX_SLOT_NAME_LENGTH].rstrip("-.")

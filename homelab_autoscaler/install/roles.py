@@ -1,4 +1,4 @@
-"""Roles and bindings from the inventory of rights."""
+"""Builds RBAC roles and bindings from the lists of permissions."""
 
 from __future__ import annotations
 
@@ -6,135 +6,155 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.autoscaler import AUTOSCALER, AUTOSCALER_RIGHTS, FLAGS_RIGHT
-from homelab_autoscaler.install.rights import AGENT_RIGHTS, CLUSTER_API_RIGHTS, PAGE_RIGHTS, RIGHTS, Scope
+from homelab_autoscaler.install.autoscaler import AUTOSCALER, AUTOSCALER_PERMISSIONS, READ_AUTOSCALER_FLAGS
+from homelab_autoscaler.install.permissions import (
+    AGENT_PERMISSIONS,
+    CLUSTER_API_PERMISSIONS,
+    MANAGER_PERMISSIONS,
+    WEB_UI_PERMISSIONS,
+    PermissionScope,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.install.rights import Right
+    from homelab_autoscaler.install.permissions import Permission
 
-_API: Final = "rbac.authorization.k8s.io"
+_RBAC_GROUP: Final = "rbac.authorization.k8s.io"
 MANAGER: Final = "homelab-autoscaler"
-"""The manager's service account, and the beginning of its roles' names."""
+"""The name of the operator's ServiceAccount and the prefix of its role names."""
 POOLS_NAMESPACE: Final = "homelab-pools"
-"""The pools' namespace unless another is chosen."""
+"""The default namespace for pools."""
 AGENT: Final = "reclaim-agent"
-"""The agent's service account and DaemonSet."""
+"""The name of the agent's ServiceAccount and DaemonSet."""
 AGENT_LABELS: Final = {"app.kubernetes.io/name": MANAGER, "app.kubernetes.io/component": AGENT}
-"""Of everything that is installed for the agent."""
+"""The labels on all of the agent's objects."""
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """Namespaces of an installation.
+class InstallNamespaces:
+    """The namespaces of an installation.
 
     Attributes:
-        own: of the manager.
-        pools: of groups, slots, claims and lifecycle Jobs; None grants their rights in every namespace.
+        manager: The operator's namespace.
+        pools: The namespace of Groups, slots, claims and lifecycle Jobs. None grants access in all namespaces.
     """
 
-    own: str = names.DEFAULT_NAMESPACE
+    manager: str = names.DEFAULT_NAMESPACE
     pools: str | None = POOLS_NAMESPACE
 
 
-def rules(rights: Iterable[Right]) -> list[JsonObject]:
-    """Rights as a role's rules, in their order; rights with the same verbs and names share a rule."""
-    found: dict[tuple[str, tuple[str, ...], tuple[str, ...]], list[str]] = {}
-    for right in rights:
-        found.setdefault((right.group, right.verbs, right.names), []).append(right.resource)
+def rbac_rules(permissions: Iterable[Permission]) -> list[JsonObject]:
+    """Convert permissions to RBAC rules, in order. Those with the same API group, verbs and names share a rule."""
+    grouped: dict[tuple[str, tuple[str, ...], tuple[str, ...]], list[str]] = {}
+    for permission in permissions:
+        grouped.setdefault((permission.group, permission.verbs, permission.names), []).append(permission.resource)
     return [
         {
             "apiGroups": [group],
             "resources": resources,
-            **({"resourceNames": list(only)} if only else {}),
+            **({"resourceNames": list(resource_names)} if resource_names else {}),
             "verbs": list(verbs),
         }
-        for (group, verbs, only), resources in found.items()
+        for (group, verbs, resource_names), resources in grouped.items()
     ]
 
 
-def manager_roles(place: Place) -> list[JsonObject]:
-    """Roles and bindings of the cluster, the manager's namespace, the kubelets' leases and events about nodes."""
+def manager_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the operator's roles and bindings, except those for the pools' namespace and optional features."""
     return [
-        *_granted("manager", _of(Scope.CLUSTER), None, place),
-        *_granted("manager", _of(Scope.OWN), place.own, place),
-        *_granted("node-leases", _of(Scope.NODE_LEASES), names.NODE_LEASE_NAMESPACE, place),
-        *_granted("node-events", _of(Scope.NODE_EVENTS), "default", place),
+        *_grant_to_manager("manager", _in_scope(PermissionScope.CLUSTER), None, namespaces),
+        *_grant_to_manager("manager", _in_scope(PermissionScope.MANAGER), namespaces.manager, namespaces),
+        *_grant_to_manager(
+            "node-leases", _in_scope(PermissionScope.NODE_LEASES), names.NODE_LEASE_NAMESPACE, namespaces
+        ),
+        *_grant_to_manager("node-events", _in_scope(PermissionScope.NODE_EVENTS), "default", namespaces),
     ]
 
 
-def pool_roles(place: Place) -> list[JsonObject]:
-    """Role and binding of the pools' namespace; of the cluster if the manager serves every namespace."""
-    return _granted("pools", _of(Scope.POOLS), place.pools, place)
+def pool_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the role and binding for the pools' namespace. They are cluster-wide if `namespaces.pools` is None."""
+    return _grant_to_manager("pools", _in_scope(PermissionScope.POOLS), namespaces.pools, namespaces)
 
 
-def cluster_api_roles(place: Place) -> list[JsonObject]:
-    """Role and binding for machines of Cluster API, in every namespace."""
-    return _granted("cluster-api", CLUSTER_API_RIGHTS, None, place)
+def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the ClusterRole and binding for managing Cluster API machines."""
+    return _grant_to_manager("cluster-api", CLUSTER_API_PERMISSIONS, None, namespaces)
 
 
-def page_roles(place: Place) -> list[JsonObject]:
-    """Roles and bindings for a page that listens beyond loopback."""
+def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the roles and bindings for a web UI that listens on a non-loopback address."""
     return [
-        *_granted("page", _of(Scope.CLUSTER, PAGE_RIGHTS), None, place),
-        *_granted("page", _of(Scope.OWN, PAGE_RIGHTS), place.own, place),
+        *_grant_to_manager("page", _in_scope(PermissionScope.CLUSTER, WEB_UI_PERMISSIONS), None, namespaces),
+        *_grant_to_manager(
+            "page", _in_scope(PermissionScope.MANAGER, WEB_UI_PERMISSIONS), namespaces.manager, namespaces
+        ),
     ]
 
 
-def agent_roles(place: Place) -> list[JsonObject]:
-    """Roles and bindings of the agent, and the manager's in the agents' namespace."""
-    name, subject = f"{MANAGER}-{AGENT}", _account(AGENT, names.AGENT_NAMESPACE)
-    agent = [
-        *_bound(name, _of(Scope.CLUSTER, AGENT_RIGHTS), None, subject),
-        *_bound(name, _of(Scope.AGENTS, AGENT_RIGHTS), names.AGENT_NAMESPACE, subject),
-        # Events about nodes, which have no namespace, lie there.
-        *_bound(name, _of(Scope.NODE_EVENTS, AGENT_RIGHTS), "default", subject),
+def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the agent's roles and bindings, and those of the operator in the agents' namespace."""
+    name, subject = f"{MANAGER}-{AGENT}", _service_account_subject(AGENT, names.AGENT_NAMESPACE)
+    objects = [
+        *_role_and_binding(name, _in_scope(PermissionScope.CLUSTER, AGENT_PERMISSIONS), None, subject),
+        *_role_and_binding(name, _in_scope(PermissionScope.AGENTS, AGENT_PERMISSIONS), names.AGENT_NAMESPACE, subject),
+        # Nodes are cluster-scoped, so their events are stored in the `default` namespace.
+        *_role_and_binding(name, _in_scope(PermissionScope.NODE_EVENTS, AGENT_PERMISSIONS), "default", subject),
     ]
-    for body in agent:
+    for body in objects:
         body["metadata"]["labels"] = dict(AGENT_LABELS)
-    return [*agent, *_granted("agents", _of(Scope.AGENTS), names.AGENT_NAMESPACE, place)]
-
-
-def autoscaler_roles(place: Place) -> list[JsonObject]:
-    """Roles and bindings of Cluster Autoscaler, and the manager's to read its flags."""
-    subject = _account(AUTOSCALER, place.own)
     return [
-        *_bound(AUTOSCALER, _of(Scope.CLUSTER, AUTOSCALER_RIGHTS), None, subject),
-        *_bound(AUTOSCALER, _of(Scope.OWN, AUTOSCALER_RIGHTS), place.own, subject),
-        *_granted("flags", [FLAGS_RIGHT], place.own, place),
+        *objects,
+        *_grant_to_manager("agents", _in_scope(PermissionScope.AGENTS), names.AGENT_NAMESPACE, namespaces),
     ]
 
 
-def _of(scope: Scope, rights: Iterable[Right] = RIGHTS) -> list[Right]:
-    return [right for right in rights if right.scope is scope]
+def autoscaler_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return Cluster Autoscaler's roles and bindings, and the role that lets the operator read its flags."""
+    subject = _service_account_subject(AUTOSCALER, namespaces.manager)
+    return [
+        *_role_and_binding(AUTOSCALER, _in_scope(PermissionScope.CLUSTER, AUTOSCALER_PERMISSIONS), None, subject),
+        *_role_and_binding(
+            AUTOSCALER, _in_scope(PermissionScope.MANAGER, AUTOSCALER_PERMISSIONS), namespaces.manager, subject
+        ),
+        *_grant_to_manager("flags", [READ_AUTOSCALER_FLAGS], namespaces.manager, namespaces),
+    ]
 
 
-def _account(name: str, namespace: str) -> JsonObject:
+def _in_scope(scope: PermissionScope, permissions: Iterable[Permission] = MANAGER_PERMISSIONS) -> list[Permission]:
+    return [permission for permission in permissions if permission.scope is scope]
+
+
+def _service_account_subject(name: str, namespace: str) -> JsonObject:
     return {"kind": "ServiceAccount", "name": name, "namespace": namespace}
 
 
-def _granted(part: str, rights: Iterable[Right], namespace: str | None, place: Place) -> list[JsonObject]:
-    name = MANAGER if part == "manager" else f"{MANAGER}-{part}"
-    return _bound(name, rights, namespace, _account(MANAGER, place.own))
+def _grant_to_manager(
+    suffix: str, permissions: Iterable[Permission], namespace: str | None, namespaces: InstallNamespaces
+) -> list[JsonObject]:
+    name = MANAGER if suffix == "manager" else f"{MANAGER}-{suffix}"
+    return _role_and_binding(name, permissions, namespace, _service_account_subject(MANAGER, namespaces.manager))
 
 
-def _bound(name: str, rights: Iterable[Right], namespace: str | None, subject: JsonObject) -> list[JsonObject]:
+def _role_and_binding(
+    name: str, permissions: Iterable[Permission], namespace: str | None, subject: JsonObject
+) -> list[JsonObject]:
+    """Return a Role and its binding, or a ClusterRole and its binding if `namespace` is None."""
     kind = "ClusterRole" if namespace is None else "Role"
     metadata: JsonObject = {"name": name} if namespace is None else {"name": name, "namespace": namespace}
     metadata["labels"] = {"app.kubernetes.io/name": MANAGER}
     role: JsonObject = {
-        "apiVersion": f"{_API}/v1",
+        "apiVersion": f"{_RBAC_GROUP}/v1",
         "kind": kind,
         "metadata": metadata,
-        "rules": rules(rights),
+        "rules": rbac_rules(permissions),
     }
     binding: JsonObject = {
-        "apiVersion": f"{_API}/v1",
+        "apiVersion": f"{_RBAC_GROUP}/v1",
         "kind": f"{kind}Binding",
         "metadata": metadata,
-        "roleRef": {"apiGroup": _API, "kind": kind, "name": name},
+        "roleRef": {"apiGroup": _RBAC_GROUP, "kind": kind, "name": name},
         "subjects": [subject],
     }
     return [role, binding]

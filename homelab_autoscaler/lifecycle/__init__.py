@@ -1,5 +1,6 @@
-"""Lifecycle operations: what actually happens to a machine.
+"""Power operations: starting a machine, shutting it down, and recovering both after a crash.
 
-Read in this order: `scope` (what a pass knows), `machine` (states and events), `boot` and `shutdown` (the write orders
-of the two operations), `release` (the second read before a power command), `monitor` and `gate` (what follows it).
+Start with `snapshot` (what one reconcile knows about a slot) and `fsm` (states and events). Then read `startup.launch`
+and `shutdown.launch` for the two operations, and `jobs.unsuspend` for the last check before a power command is sent.
+See docs/design/state-machine.md and docs/design/crash-safety.md.
 """

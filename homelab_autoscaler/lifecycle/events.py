@@ -1,4 +1,4 @@
-"""Reasons of the events that lifecycle operations publish on slots."""
+"""Reasons of the Kubernetes Events that lifecycle operations record."""
 
 from __future__ import annotations
 

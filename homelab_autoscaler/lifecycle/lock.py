@@ -1,10 +1,13 @@
-"""Taking, renewing and giving back the coordination lock: annotations on a slot that say which operation owns it.
+"""The slot lock: annotations that record which operation is running on a slot, and in which process.
 
-It is a belt beside the real fences (one live claim, deterministic Job names, suspended Jobs and the second read).
-Guarantee: taking and renewing are compare-and-set, so two processes never both think that they took it; a lock that
-this process's Lease did not fence is waited out, whoever wrote it and whatever it says. Non-guarantee: it does not stop
-a paused process whose lock expired; the second read does. Source: state management, "The coordination lock is a belt";
-model section 6.
+The lock is a second line of defense. The main protections are one active claim per slot, deterministic Job names, and
+Jobs that stay suspended until an uncached check passes.
+
+Acquiring and renewing are compare-and-set operations, so two processes cannot both acquire the lock. A lock that was
+not taken under this operator's leader election Lease is respected until it expires, regardless of its author or
+content. The lock does not stop a paused process whose lock has expired. The uncached check does that.
+
+See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -15,8 +18,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.claim.slot_lock import Lock, LockKind, lease_mark, read_lock, sight_mark
 from homelab_autoscaler.runtime import ConflictError, JsonPatch, MergePatch, NotFoundError, PatchTestError
+from homelab_autoscaler.slot.lock import LockKind, SlotLock, first_seen_annotation, lease_annotation, read_lock
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -24,9 +27,9 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client, Clock, Leadership
 
-__all__ = ["Lock", "LockKind", "LockRefusedError", "Locks", "read_lock"]
+__all__ = ["LockHeldError", "LockKind", "SlotLock", "SlotLocks", "read_lock"]
 
-_MARKS: Final = (
+_LOCK_ANNOTATIONS: Final = (
     names.ANNOTATION_LOCK,
     names.ANNOTATION_LOCK_OWNER,
     names.ANNOTATION_LOCK_TIMESTAMP,
@@ -34,36 +37,36 @@ _MARKS: Final = (
     names.ANNOTATION_LOCK_LEASE,
     names.ANNOTATION_LOCK_SEEN,
 )
-_LONGEST: Final = 86400.0
+_MAX_LOCK_SECONDS: Final = 86400.0
 
 
-class LockRefusedError(Exception):
-    """Another operation owns the slot; nothing was written.
+class LockHeldError(Exception):
+    """Another operation holds the slot's lock. Nothing was written.
 
     Attributes:
-        held: the lock that binds.
-        until: when it stops binding at the latest: the time to ask again.
+        lock: The conflicting lock.
+        until: When that lock expires, and so when to retry.
     """
 
-    def __init__(self, slot: str, held: Lock, until: datetime) -> None:
-        super().__init__(f"slot {slot} is locked for {held.described()} until {format_time(until)}")
-        self.held = held
+    def __init__(self, slot: str, lock: SlotLock, until: datetime) -> None:
+        super().__init__(f"slot {slot} is locked for {lock.describe()} until {format_time(until)}")
+        self.lock = lock
         self.until = until
 
 
-class Locks:
-    """Takes, renews and gives back locks under this process's identity and Lease.
+class SlotLocks:
+    """Acquires, renews and releases slot locks under this process's leader election identity.
 
     Args:
-        client: of the manager.
-        clock: the API server's time.
-        leadership: of this process.
-        timeout: seconds that our locks hold unless they are renewed; also how long one holds that cannot be read.
-        limit: seconds that anybody's lock holds at most.
+        client: The API client.
+        clock: A clock that follows the API server's time.
+        leadership: This process's leader election state.
+        timeout: Seconds until a lock expires unless it is renewed. Also applies to unparsable locks.
+        limit: Maximum number of seconds for which any lock is respected.
     """
 
     def __init__(
-        self, client: Client, clock: Clock, leadership: Leadership, timeout: float, limit: float = _LONGEST
+        self, client: Client, clock: Clock, leadership: Leadership, timeout: float, limit: float = _MAX_LOCK_SECONDS
     ) -> None:
         self._client = client
         self._clock = clock
@@ -73,200 +76,217 @@ class Locks:
 
     @property
     def owner(self) -> str:
-        """`<identity>/<leaseTransitions>` of this process."""
+        """This process's lock owner value: `<identity>/<leaseTransitions>`."""
         return f"{self._leadership.identity}/{self._leadership.transitions}"
 
-    def token(self, asker: str) -> str:
-        """What a release by this process writes into the Job that it lets run: under which Lease, and for whom."""
-        return f"{self._leadership.lease_uid}/{self._leadership.transitions}/{asker}"
+    def unsuspend_token(self, requester_uid: str) -> str:
+        """Return the token to write into a Job when unsuspending it.
+
+        The format is `<Lease UID>/<leaseTransitions>/<UID of the claim or slot>`.
+        """
+        return f"{self._leadership.lease_uid}/{self._leadership.transitions}/{requester_uid}"
 
     def holds(self, slot: Node, kind: LockKind) -> bool:
-        """Whether the slot, as it was read, carries our lock for this operation."""
+        """Return whether the given copy of the slot has this process's lock for this operation."""
         lock = read_lock(slot)
         return lock is not None and lock.kind == kind and lock.owner == self.owner
 
-    def binding(self, slot: Node) -> LockRefusedError | None:
-        """What an attempt to take the slot's lock would be told now; None if we may take it."""
+    def conflict(self, slot: Node) -> LockHeldError | None:
+        """Return the error that `acquire` would raise now, or None if the lock can be taken."""
         lock = read_lock(slot)
-        if lock is None or self.ours_to_take(lock):
+        if lock is None or self.can_take(lock):
             return None
-        return LockRefusedError(slot.name, lock, lock.until(self._clock.now(), self._timeout, self._limit))
+        return LockHeldError(slot.name, lock, lock.expires_at(self._clock.now(), self._timeout, self._limit))
 
-    def ours_to_take(self, lock: Lock) -> bool:
-        """Whether we may take over: it is ours, it is over, or a leader before us in our own Lease left it.
+    def can_take(self, lock: SlotLock) -> bool:
+        """Return whether the lock is this process's, has expired, or was left by an earlier leader.
 
-        Numbers of transitions say who came first only among leaders of one Lease. Everybody else's lock is waited out:
-        another tool's, another installation's, one of a Lease that was deleted and made anew, one that an earlier
-        version took without naming its Lease, and all of them without an election. So is an equal number, which may
-        be a second manager that runs by mistake.
+        `leaseTransitions` orders leaders only within one Lease. Every other lock must expire first: one from another
+        tool or installation, from a Lease that was deleted and recreated, from an older version that did not record its
+        Lease, or any lock when leader election is off. An equal `leaseTransitions` is respected too, because it may be
+        a second operator that runs by mistake.
         """
         if lock.owner == self.owner:
             return True
         now = self._clock.now()
-        if now >= lock.until(now, self._timeout, self._limit):
+        if now >= lock.expires_at(now, self._timeout, self._limit):
             return True
-        _, transitions = lock.generation
-        fenced = lock.lease != "" and lock.lease == self._leadership.lease_uid
-        return fenced and 0 <= transitions < self._leadership.transitions
+        _, transitions = lock.holder
+        same_lease = lock.lease_uid != "" and lock.lease_uid == self._leadership.lease_uid
+        return same_lease and 0 <= transitions < self._leadership.transitions
 
-    def notice(self, slot: Node) -> Node:
-        """Keep on the slot when a lock that does not say how long it holds was first seen.
+    def record_first_seen(self, slot: Node) -> Node:
+        """Record on the slot when a lock without a usable expiry time was first seen.
 
-        Kept there, a restart does not extend it. One write per lock; a sight whose lock is gone is taken off, so that
-        the next one is not mistaken for it.
+        The time is stored on the slot so that a restart does not extend the wait. It is written once per lock and
+        removed when the lock is gone, so that it is not applied to the next lock.
 
         Returns:
-            The slot after the write; as it was given if there was nothing to write.
+            The updated slot, or the given slot if there was nothing to write.
 
         Raises:
-            ConflictError: the slot changed since it was read.
+            ConflictError: The slot changed since it was read.
         """
         lock = read_lock(slot)
         if lock is None:
             stale = names.ANNOTATION_LOCK_SEEN in slot.metadata.annotations
             return self._annotate(slot, {names.ANNOTATION_LOCK_SEEN: None}) if stale else slot
         now = self._clock.now()
-        known = lock.seen_at is not None and lock.seen_at <= now
-        if known or not lock.unclear(now) or self.ours_to_take(lock):
+        already_recorded = lock.first_seen_at is not None and lock.first_seen_at <= now
+        if already_recorded or not lock.needs_first_seen(now) or self.can_take(lock):
             return slot
-        return self._annotate(slot, {names.ANNOTATION_LOCK_SEEN: sight_mark(lock, now)})
+        return self._annotate(slot, {names.ANNOTATION_LOCK_SEEN: first_seen_annotation(lock, now)})
 
     def acquire(
         self,
         slot: Node,
         kind: LockKind,
-        beside: Mapping[str, str | None] | None = None,
+        extra_annotations: Mapping[str, str | None] | None = None,
         *,
         finalizers: Sequence[str] | None = None,
     ) -> Node:
-        """Take the lock, bound to the slot as it was read.
+        """Acquire the lock, on the condition that the slot has not changed since it was read.
 
         Args:
-            slot: the slot as read.
-            kind: the operation.
-            beside: further annotations for the same write; None as a value removes one.
-            finalizers: the slot's finalizers from this write on; None leaves them as they are.
+            slot: The slot as it was read.
+            kind: The operation.
+            extra_annotations: Annotations to write in the same patch. A value of None removes the key.
+            finalizers: The slot's new finalizers, or None to leave them unchanged.
 
         Returns:
-            The slot with the lock; the slot as it was if we hold a fresh one and there is nothing else to write.
+            The locked slot. It is the given slot if the lock is already held and fresh and there is nothing else to
+            write.
 
         Raises:
-            LockRefusedError: somebody else's lock binds; nothing is written.
-            ConflictError: the slot changed since it was read; nothing is written.
+            LockHeldError: Another operation holds the lock. Nothing was written.
+            ConflictError: The slot changed since it was read. Nothing was written.
         """
-        refused = self.binding(slot)
-        if refused is not None:
-            raise refused
+        error = self.conflict(slot)
+        if error is not None:
+            raise error
         lock = read_lock(slot)
-        if lock is not None and not beside and finalizers is None and self.holds(slot, kind) and not self._due(lock):
+        if (
+            lock is not None
+            and not extra_annotations
+            and finalizers is None
+            and self.holds(slot, kind)
+            and not self._needs_renewal(lock)
+        ):
             return slot
         metadata: dict[str, object] = {
             "resourceVersion": slot.metadata.resource_version,
-            # The first sight of a lock that is taken over stays until the unlock: its author, who writes it again
-            # over ours, has been waited out.
-            "annotations": {names.ANNOTATION_LOCK: kind.value, **self._stamp(), **(beside or {})},
+            # The first-seen annotation of a replaced lock stays until the unlock. If its author writes the same lock
+            # again, that lock has already expired.
+            "annotations": {
+                names.ANNOTATION_LOCK: kind.value,
+                **self._owner_annotations(),
+                **(extra_annotations or {}),
+            },
         }
         if finalizers is not None:
             metadata["finalizers"] = list(finalizers)
         return self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
-    def present(self, slot: Node) -> Node:
-        """The slot as it is now, to bind a write to.
+    def refresh_slot(self, slot: Node) -> Node:
+        """Read the slot from the API server, to get a current resourceVersion for a write.
 
         Raises:
-            NotFoundError: it is gone.
+            NotFoundError: The slot no longer exists.
         """
         return self._client.get(Node, slot.name, slot.namespace)
 
     def renew(self, slot: Node, kind: LockKind) -> None:
-        """Extend our lock on a running operation if half of it is over; take it over if it may be taken.
+        """Renew the lock of a running operation after half its timeout, or take it over if allowed.
 
-        A process that finds an operation of the one before it running carries it on, and its lock with it. A lock of
-        somebody who may still act, of another operation, or none at all, stays as it is.
+        A new leader continues its predecessor's operation and takes the lock with it. Nothing is written if there is no
+        lock, if it is for another operation, or if its owner may still be active.
         """
         lock = read_lock(slot)
-        if lock is None or lock.kind != kind or not self.ours_to_take(lock):
+        if lock is None or lock.kind != kind or not self.can_take(lock):
             return
-        if lock.owner == self.owner and not self._due(lock):
+        if lock.owner == self.owner and not self._needs_renewal(lock):
             return
-        self._replace(slot, lock.owner, self._stamp())
+        self._annotate_if_owner(slot, lock.owner, self._owner_annotations())
 
-    def release(self, slot: Node, beside: Mapping[str, str | None] | None = None) -> Node:
-        """Give the lock back if it is ours; a lock of somebody else, or none, is left alone.
+    def release(self, slot: Node, extra_annotations: Mapping[str, str | None] | None = None) -> Node:
+        """Release the lock if this process holds it. Otherwise write nothing.
 
-        The slot only names the object: a cached one may not show our own lock yet, so the server is the judge.
+        The API server checks the ownership, because a cached slot may not show this process's lock yet.
 
         Args:
-            slot: whose lock.
-            beside: further annotations for the same write; None as a value removes one. They are written if the lock
-                was ours to give back, and not otherwise: the returned slot tells.
+            slot: The slot to unlock. It may be stale.
+            extra_annotations: Annotations to write in the same patch, and so only if the lock is released. A value of
+                None removes the key.
 
         Returns:
-            The slot as it is after the write; as it was given if nothing was written.
+            The updated slot, or the same object that was passed in if nothing was written.
         """
-        return self._replace(slot, self.owner, {**dict.fromkeys(_MARKS), **(beside or {})})
+        return self._annotate_if_owner(
+            slot, self.owner, {**dict.fromkeys(_LOCK_ANNOTATIONS), **(extra_annotations or {})}
+        )
 
-    def finish(self, slot: Node, marks: Mapping[str, str | None]) -> None:
-        """Give the lock back with these annotations, which are written whoever has the lock, or took it off.
+    def release_and_annotate(self, slot: Node, annotations: Mapping[str, str | None]) -> None:
+        """Release the lock and write the annotations, even if this process does not hold the lock.
 
         Raises:
-            ConflictError: the lock was not ours, and the slot changed since it was read: nothing is written.
+            ConflictError: This process did not hold the lock and the slot changed since it was read. Nothing was
+                written.
         """
-        if self.release(slot, marks) is not slot or not marks:
+        if self.release(slot, annotations) is not slot or not annotations:
             return
         try:
-            self._annotate(slot, marks)
+            self._annotate(slot, annotations)
         except NotFoundError:
             return
 
     def clear_stale(self, slot: Node) -> bool:
-        """Remove a lock that no operation stands behind any more; True if there was one that we may take.
+        """Remove a leftover lock. Return True if there was one that this process may take.
 
-        The caller has made sure that nothing of the slot is under way. A slot that changed since it was read keeps its
-        lock: the pass that the change brings decides anew.
+        The caller must have checked that no operation is running. If the slot changed since it was read, the lock stays
+        and the reconcile triggered by that change decides again.
         """
         lock = read_lock(slot)
-        if lock is None or not self.ours_to_take(lock):
+        if lock is None or not self.can_take(lock):
             return False
         try:
-            self._annotate(slot, dict.fromkeys(mark for mark in _MARKS if mark in slot.metadata.annotations))
+            self._annotate(slot, dict.fromkeys(key for key in _LOCK_ANNOTATIONS if key in slot.metadata.annotations))
         except (ConflictError, NotFoundError):
             return True
         return True
 
-    def _stamp(self) -> dict[str, str | None]:
-        """What makes a lock ours, from now on."""
+    def _owner_annotations(self) -> dict[str, str | None]:
+        """Return the annotations that assign the lock to this process, starting now."""
         return {
             names.ANNOTATION_LOCK_OWNER: self.owner,
             names.ANNOTATION_LOCK_TIMESTAMP: format_time(self._clock.now()),
             names.ANNOTATION_LOCK_TIMEOUT: f"{self._timeout:g}",
-            names.ANNOTATION_LOCK_LEASE: lease_mark(self._leadership.lease_uid, self.owner),
+            names.ANNOTATION_LOCK_LEASE: lease_annotation(self._leadership.lease_uid, self.owner),
         }
 
-    def _due(self, lock: Lock) -> bool:
-        """Whether half of our own lock is over, or its times were rewritten by somebody."""
+    def _needs_renewal(self, lock: SlotLock) -> bool:
+        """Return whether half of the lock's timeout has passed or its times cannot be parsed."""
         if lock.taken_at is None or lock.timeout is None:
             return True
         return self._clock.now() >= lock.taken_at + timedelta(seconds=min(lock.timeout, self._timeout) / 2)
 
-    def _annotate(self, slot: Node, marks: Mapping[str, str | None]) -> Node:
-        metadata = {"resourceVersion": slot.metadata.resource_version, "annotations": dict(marks)}
+    def _annotate(self, slot: Node, annotations: Mapping[str, str | None]) -> Node:
+        metadata = {"resourceVersion": slot.metadata.resource_version, "annotations": dict(annotations)}
         return self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
-    def _replace(self, slot: Node, owner: str, marks: Mapping[str, str | None]) -> Node:
-        """Write annotations on the condition that the lock is this owner's, whatever else of the slot has changed."""
-        operations = [{"op": "test", "path": _pointer(names.ANNOTATION_LOCK_OWNER), "value": owner}]
-        for mark, value in marks.items():
-            operations.append({"op": "add", "path": _pointer(mark), "value": value or ""})
+    def _annotate_if_owner(self, slot: Node, owner: str, annotations: Mapping[str, str | None]) -> Node:
+        """Write annotations if `owner` holds the lock, regardless of other changes to the slot."""
+        operations = [{"op": "test", "path": _json_pointer(names.ANNOTATION_LOCK_OWNER), "value": owner}]
+        for key, value in annotations.items():
+            operations.append({"op": "add", "path": _json_pointer(key), "value": value or ""})
             if value is None:
-                # Put there first, since what is not there cannot be removed: a hand may have been faster.
-                operations.append({"op": "remove", "path": _pointer(mark)})
+                # A JSON Patch `remove` fails on a missing key, and a user may have removed it. So add it first.
+                operations.append({"op": "remove", "path": _json_pointer(key)})
         try:
             return self._client.patch(Node, slot.name, slot.namespace, JsonPatch(operations))
         except (PatchTestError, NotFoundError):
             return slot
 
 
-def _pointer(annotation: str) -> str:
-    """JSON pointer to an annotation."""
+def _json_pointer(annotation: str) -> str:
+    """Return the JSON Pointer (RFC 6901) to an annotation."""
     return "/metadata/annotations/" + annotation.replace("~", "~0").replace("/", "~1")

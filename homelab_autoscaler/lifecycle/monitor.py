@@ -1,7 +1,7 @@
-"""The monitor of an operation: one re-entrant step, repeated until the operation needs it no more.
+"""Advances a slot's running startup or shutdown by one step at a time.
 
-It owns no state: a new process takes the same step from what the objects say. Source: state management, "Async
-operations"; model section 3, footnote 2.
+The monitor keeps no state. After a restart, the new process takes the same step from the objects in the cluster. See
+docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -9,46 +9,51 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase
-from homelab_autoscaler.phase import contested
+from homelab_autoscaler.phase import has_duplicate_claims
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_autoscaler.lifecycle.boot import Boot
-    from homelab_autoscaler.lifecycle.scope import SlotScope
-    from homelab_autoscaler.lifecycle.scopes import Scopes
-    from homelab_autoscaler.lifecycle.shutdown_end import ShutdownEnd
+    from homelab_autoscaler.lifecycle.shutdown.monitor import ShutdownMonitor
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
+    from homelab_autoscaler.lifecycle.startup.launch import Startup
 
 
 class OperationMonitor:
-    """One step of whatever operation the slot has under way."""
+    """Dispatches to the monitor of the operation that is running on a slot."""
 
-    def __init__(self, scopes: Scopes, boot: Boot, shutdown: ShutdownEnd) -> None:
-        self._scopes = scopes
-        self._boot = boot
-        self._shutdown = shutdown
+    def __init__(self, snapshots: SnapshotReader, startup: Startup, shutdown_monitor: ShutdownMonitor) -> None:
+        self._snapshots = snapshots
+        self._startup = startup
+        self._shutdown_monitor = shutdown_monitor
 
     def step(self, namespace: str, name: str) -> datetime | None:
-        """Look at the slot and bring its operation a step further; None when there is nothing to follow."""
-        scope = self._scopes.read(namespace, name)
-        if scope is None or scope.held or scope.watching:
+        """Advance the slot's operation. Return when to requeue, or None if there is nothing to monitor."""
+        snapshot = self._snapshots.read(namespace, name)
+        if snapshot is None or snapshot.is_reclaimed or snapshot.dry_run:
             return None
-        follow_shutdown = self._shutdown.follow(scope)
-        if follow_shutdown is not None:
-            return follow_shutdown
-        owner = scope.owner
-        if owner is None or not owner.wants_machine or owner.phase is ClaimPhase.READY or contested(scope.claims):
+        requeue_at = self._shutdown_monitor.step(snapshot)
+        if requeue_at is not None:
+            return requeue_at
+        claim = snapshot.owning_claim
+        if (
+            claim is None
+            or not claim.wants_machine
+            or claim.phase is ClaimPhase.READY
+            or has_duplicate_claims(snapshot.claims)
+        ):
             return None
-        return self._boot.follow(scope, owner)
+        return self._startup.monitor(snapshot, claim)
 
 
-def needed(scope: SlotScope) -> bool:
-    """Whether the slot has an operation that a monitor must follow."""
-    if scope.held or contested(scope.claims):
+def needs_monitor(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot has an operation in progress that must be monitored."""
+    if snapshot.is_reclaimed or has_duplicate_claims(snapshot.claims):
         return False
-    if any(not job.suspended for job in scope.unfinished()):
+    if any(not job.suspended for job in snapshot.unfinished_jobs()):
         return True
-    owner = scope.owner
-    if owner is None or not owner.wants_machine:
+    claim = snapshot.owning_claim
+    if claim is None or not claim.wants_machine:
         return False
-    return owner.phase is ClaimPhase.BOOTING or (owner.phase is ClaimPhase.PENDING and scope.power.value == "on")
+    return claim.phase is ClaimPhase.BOOTING or (claim.phase is ClaimPhase.PENDING and snapshot.power.value == "on")

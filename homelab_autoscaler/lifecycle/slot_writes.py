@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_autoscaler.runtime import ApiError, Clock
-    from homelab_autoscaler.runtime.client.told import Asked, Write
+    from homelab_autoscaler.runtime.client.hooks import RequestInfo, Write
 
 _SLOTS: Final = 256
 _BELIEVED: Final = 5.0
@@ -35,14 +35,14 @@ class SlotWrites:
         self._under_way: set[tuple[str, str]] = set()
         self._patching: dict[int, tuple[tuple[str, str], float]] = {}
 
-    def asks(self, asked: Asked) -> None:
-        """For `Client.obey`: a lock that is being written is about to replace the slot's version, too."""
+    def asks(self, asked: RequestInfo) -> None:
+        """For `Client.before_request`: a lock that is being written is about to replace the slot's version, too."""
         if asked.kind is Node and asked.verb == "patch":
             with self._lock:
                 until = self._clock.monotonic() + _BELIEVED
                 self._patching[threading.get_ident()] = ((asked.namespace, asked.name), until)
 
-    def answered(self, _asked: Asked, _error: ApiError | None) -> None:
+    def answered(self, _asked: RequestInfo, _error: ApiError | None) -> None:
         """For `Client.on_answer`."""
         with self._lock:
             self._patching.pop(threading.get_ident(), None)

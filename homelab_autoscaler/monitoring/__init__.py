@@ -1,1 +1,1 @@
-"""What monitoring systems are told of machines. Reports only: nothing here decides anything."""
+"""Prometheus metrics for machines and pools. No controller depends on them. Start with `setup.py`."""

@@ -1,34 +1,58 @@
-"""Counts of what has ended in each pool: boots, drains, Jobs, claims."""
+"""Counters and histograms of finished boots, drains, Jobs and claims, per pool.
+
+They are updated from informer events, so they count only what the API server stored. A repeated reconcile or a lost
+response does not count twice. Operations that finished before this process started are not counted.
+"""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import StrEnum
 from itertools import product
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from prometheus_client import Counter, Histogram
 from prometheus_client.registry import Collector
 
 from homelab_api import names
-from homelab_autoscaler.claim.job_identity import LIFECYCLE
-from homelab_autoscaler.claim.moves import LEGAL_MOVES
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS
+from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
+from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend
+from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from prometheus_client import Metric
 
+    from homelab_api.core import Job
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
+    from homelab_autoscaler.monitoring.fleet import PoolLabel
+    from homelab_autoscaler.runtime import Lister
+    from homelab_autoscaler.runtime.cache.event import Event
+
 _BOOT_BUCKETS: Final = (5, 10, 20, 30, 45, 60, 90, 120, 180, 240, 300, 450, 600, 900, 1800)
-"""From a machine that wakes from sleep to a server that counts its memory."""
+"""Seconds. The range covers a resume from sleep as well as a server with a long memory test."""
 _DRAIN_BUCKETS: Final = (1, 5, 15, 30, 60, 120, 300, 600, 1800, 3600, 14400)
-_OPERATIONS: Final = sorted({*LIFECYCLE, names.JOB_TYPE_PROBE})
-_CLAIM_ENDS: Final = sorted(
-    {(to, why) for moves in LEGAL_MOVES.values() for to, reasons in moves.items() if to.terminal for why in reasons}
+_OPERATIONS: Final = sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE})
+_CLAIM_OUTCOMES: Final = sorted(
+    {
+        (to, reason)
+        for targets in LEGAL_TRANSITIONS.values()
+        for to, reasons in targets.items()
+        if to.terminal
+        for reason in reasons
+    }
 )
 
 
 class BootResult(StrEnum):
-    """How a boot ended."""
+    """The outcome of a boot."""
 
     READY = "ready"
     FAILED = "failed"
@@ -36,7 +60,7 @@ class BootResult(StrEnum):
 
 
 class DrainResult(StrEnum):
-    """How a drain ended."""
+    """The outcome of a drain."""
 
     CLEARED = "cleared"
     TIMEOUT = "timeout"
@@ -44,7 +68,7 @@ class DrainResult(StrEnum):
 
 
 class JobResult(StrEnum):
-    """How a Job ended."""
+    """The outcome of a Job."""
 
     SUCCEEDED = "succeeded"
     FAILED = "failed"
@@ -53,8 +77,8 @@ class JobResult(StrEnum):
     DELETED = "deleted"
 
 
-class Activity(Collector):
-    """The counters and histograms; the first label of each is the pool."""
+class ActivityMetrics(Collector):
+    """The counters and histograms. The first label of each is the pool."""
 
     def __init__(self) -> None:
         self.boots = Counter(
@@ -102,25 +126,148 @@ class Activity(Collector):
             self.drains: list(product(DrainResult)),
             self.drain_seconds: [()],
             self.jobs: list(product(_OPERATIONS, JobResult)),
-            self.claims: _CLAIM_ENDS,
+            self.claims: _CLAIM_OUTCOMES,
         }
-        """Each metric, with all values that its labels after the first can have."""
+        """For each metric, all combinations of values of the labels after the first."""
 
-    def open(self, pool: str) -> None:
-        """Begin all series of a pool at 0: `increase` does not see the step by which a series appears."""
-        for metric, rows in self.series.items():
-            for row in rows:
-                metric.labels(pool, *row)
+    def add_pool(self, pool: str) -> None:
+        """Initialize all series of a pool to 0. Otherwise `increase()` would miss the first increment."""
+        for metric, combinations in self.series.items():
+            for label_values in combinations:
+                metric.labels(pool, *label_values)
 
-    def close(self, pool: str) -> None:
-        """Forget a pool."""
-        for metric, rows in self.series.items():
-            for row in rows:
-                metric.remove(pool, *row)
+    def remove_pool(self, pool: str) -> None:
+        """Remove all series of a pool."""
+        for metric, combinations in self.series.items():
+            for label_values in combinations:
+                metric.remove(pool, *label_values)
 
     def collect(self) -> Iterator[Metric]:
-        """One scrape, without the instants at which series began: they would be as many again."""
+        """Yield the metrics without their `_created` samples, which would double the number of series."""
         for metric in self.series:
             for family in metric.collect():
                 family.samples = [sample for sample in family.samples if not sample.name.endswith("_created")]
                 yield family
+
+
+T = TypeVar("T", bound=KubeObject)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ActivityRecorder:
+    """Informer event handlers that update `ActivityMetrics` for existing pools.
+
+    The handlers are fast enough to run on the informers' threads.
+
+    Attributes:
+        is_leader: Returns whether this process is the leader. A standby receives the same events but counts nothing.
+    """
+
+    activity: ActivityMetrics
+    label: PoolLabel
+    is_leader: Callable[[], bool]
+    groups: Lister[Group]
+    slots: Lister[Node]
+    claims: Lister[NodeClaim]
+    jobs: Lister[Job]
+
+    def on_group_event(self, event: Event[Group]) -> None:
+        """Add or remove a pool's series when the pool is created or deleted."""
+        if isinstance(event, CreateEvent):
+            self.activity.add_pool(self.label.for_group(event.object))
+        elif isinstance(event, DeleteEvent):
+            self.activity.remove_pool(self.label.for_group(event.object))
+
+    def on_claim_event(self, event: Event[NodeClaim]) -> None:
+        """Count a claim that has ended, and a boot that has ended."""
+        old, claim = _old_and_new(event)
+        if claim is None or (old is not None and (old.phase is claim.phase or not old.active)):
+            return
+        group = self._pool_to_count(claim.namespace, claim.slot_name, claim.spec.group)
+        if group is None:
+            return
+        pool, status = self.label.for_group(group), claim.status
+        if not claim.active and status.reason is not None:
+            self.activity.claims.labels(pool, claim.phase, status.reason).inc()
+        # There was no boot (the machine was already on, or power-on was never requested), or it is already counted.
+        if status.power_requested_at is None or (old is not None and old.status.ready_at is not None):
+            return
+        if status.ready_at is not None:
+            self.activity.boots.labels(pool, BootResult.READY).inc()
+            duration = (status.ready_at - status.power_requested_at).total_seconds()
+            self.activity.boot_seconds.labels(pool).observe(max(0.0, duration))
+        elif not claim.active:
+            result = BootResult.FAILED if status.reason in STARTUP_FAILURE_REASONS else BootResult.INTERRUPTED
+            self.activity.boots.labels(pool, result).inc()
+
+    def on_job_event(self, event: Event[Job]) -> None:
+        """Count one of the operator's Jobs when it finishes or is deleted unfinished."""
+        if isinstance(event, DeleteEvent):
+            if not event.object.finished:
+                self._count_job(event.object)
+            return
+        old, job = _old_and_new(event)
+        if job is not None and job.finished and not (old is not None and old.finished):
+            self._count_job(job)
+
+    def on_slot_event(self, event: Event[Node]) -> None:
+        """Count a drain when the first shutdown attempt after it ends. Until then, the drain may resume."""
+        old, slot = _old_and_new(event)
+        if old is None or slot is None or old.metadata.annotations == slot.metadata.annotations:
+            return
+        record = ShutdownRecord.read(slot)
+        if record.in_progress or record.drain_started_at is None or not ShutdownRecord.read(old).in_progress:
+            return
+        group = self._pool_to_count(slot.namespace, slot.name)
+        if group is None or self._is_shutdown_retry(slot, record):
+            return
+        pool = self.label.for_group(group)
+        if record.ended_at is None:
+            self.activity.drains.labels(pool, DrainResult.ABORTED).inc()
+            return
+        job = self.jobs.get(record.job_name, slot.namespace)
+        job_created_at = job.metadata.creation_timestamp if job is not None else None
+        duration = (record.detach_started_at or job_created_at or record.ended_at) - record.drain_started_at
+        limit = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
+        self.activity.drains.labels(pool, DrainResult.TIMEOUT if duration >= limit else DrainResult.CLEARED).inc()
+        self.activity.drain_seconds.labels(pool).observe(max(0.0, duration.total_seconds()))
+
+    def _is_shutdown_retry(self, slot: Node, record: ShutdownRecord) -> bool:
+        """Return whether an earlier shutdown attempt exists, in which case the drain is already counted."""
+        claims = self.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
+        attempts = next((c.status.shutdown_attempts for c in claims if c.uid == record.claim_uid), record.attempts)
+        return attempts > (0 if record.ended_at is None else 1)
+
+    def _count_job(self, job: Job) -> None:
+        if job_identity := identify_job(job):
+            operation, slot = job_identity.kind, job_identity.slot
+        elif slot_key := next(iter(slot_of_probe(job)), ""):
+            operation, slot = names.JOB_TYPE_PROBE, slot_key.partition("/")[2]
+        else:
+            return
+        if (group := self._pool_to_count(job.namespace, slot)) is not None:
+            self.activity.jobs.labels(self.label.for_group(group), operation, _job_result(job)).inc()
+
+    def _pool_to_count(self, namespace: str, slot_name: str, fallback_group: str = "") -> Group | None:
+        """Return the pool to count a slot's event for, or None on a standby or if the pool does not exist."""
+        if not self.is_leader():
+            return None
+        slot = self.slots.get(slot_name, namespace)
+        return self.groups.get(fallback_group if slot is None else slot.group, namespace)
+
+
+def _old_and_new(event: Event[T]) -> tuple[T | None, T | None]:
+    """Return the old and new object. The old is None for a create, and both are None for a delete or initial list."""
+    if isinstance(event, UpdateEvent):
+        return (event.old if event.old.uid == event.new.uid else None), event.new
+    if isinstance(event, CreateEvent) and not event.initial:
+        return None, event.object
+    return None, None
+
+
+def _job_result(job: Job) -> JobResult:
+    if job.succeeded:
+        return JobResult.SUCCEEDED
+    if failure := job.condition("Failed") or job.condition("FailureTarget"):
+        return JobResult.TIMEOUT if failure.reason == "DeadlineExceeded" else JobResult.FAILED
+    return JobResult.WITHDRAWN if is_awaiting_unsuspend(job) else JobResult.DELETED

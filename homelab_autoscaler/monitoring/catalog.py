@@ -1,4 +1,4 @@
-"""Every metric that a manager can tell, asked of its collectors: what page, dashboard and alerts are held against."""
+"""Lists every metric that the operator can export. The docs, dashboard and alerts are checked against it."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-from homelab_autoscaler.monitoring.activity import Activity
-from homelab_autoscaler.monitoring.fleet import Fleet, FleetCollector
+from homelab_autoscaler.monitoring.activity import ActivityMetrics
+from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.runtime.metrics import Metrics
 
@@ -24,24 +24,24 @@ _MAX_LABELS = 16
 
 
 @dataclass(frozen=True, slots=True)
-class Described:
-    """A metric, under the name of its `# TYPE` line."""
+class MetricDescription:
+    """The description of a metric. `name` is the name in its `# TYPE` line."""
 
     name: str
     type: str
     labels: tuple[str, ...]
-    meaning: str
+    help_text: str
 
     @property
     def series(self) -> dict[str, tuple[str, ...]]:
-        """The names by which a query finds it, each with its labels."""
+        """The series names that a query can use, each with its label names."""
         if self.type != "histogram":
             return {self.name: self.labels}
         name, labels = self.name, self.labels
         return {f"{name}_bucket": (*labels, "le"), f"{name}_count": labels, f"{name}_sum": labels}
 
 
-class _Listing(CollectorRegistry):
+class _RecordingRegistry(CollectorRegistry):
     def __init__(self) -> None:
         self.collectors: list[Collector] = []
         super().__init__()
@@ -50,19 +50,19 @@ class _Listing(CollectorRegistry):
         self.collectors.append(collector)
 
 
-def catalog() -> list[Described]:
-    """All of them by name, but for what the Prometheus client tells of the process, which depends on the system."""
-    registry = _Listing()
+def list_metrics() -> list[MetricDescription]:
+    """Return all metrics sorted by name, except the platform-dependent `process_*` and `python_*` metrics."""
+    registry = _RecordingRegistry()
     Metrics(registry)
     ProviderMetrics(registry)
-    found = []
-    for collector in (*registry.collectors, *Activity().series, FleetCollector(Fleet)):
+    descriptions = []
+    for collector in (*registry.collectors, *ActivityMetrics().series, FleetCollector(FleetSnapshot)):
         for family in _collect_with_samples(collector):
             name = f"{family.name}_total" if family.type == "counter" else family.name
             if not name.startswith(("process_", "python_")):
                 labels = [label for label in family.samples[0].labels if label != "le"]
-                found.append(Described(name, family.type, tuple(labels), family.documentation))
-    return sorted(found, key=lambda metric: metric.name)
+                descriptions.append(MetricDescription(name, family.type, tuple(labels), family.documentation))
+    return sorted(descriptions, key=lambda metric: metric.name)
 
 
 def _collect_with_samples(collector: Collector) -> Iterator[Metric]:

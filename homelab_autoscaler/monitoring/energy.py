@@ -1,4 +1,4 @@
-"""Series of energy, made from the slots' records at the scrape. What is not known has no series."""
+"""Energy metrics, computed from the slots' energy records on each scrape. Unknown values have no series."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-from homelab_api.v2alpha1.energy import Draw, EnergySource
-from homelab_autoscaler.facts.energy import counters
-from homelab_autoscaler.phase.stretch import declared, tariff_of
+from homelab_api.v2alpha1.energy import EnergySource, EnergyState
+from homelab_autoscaler.phase.energy import estimated_watts, pool_tariff
+from homelab_autoscaler.views.energy import energy_counters
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -17,48 +17,52 @@ if TYPE_CHECKING:
     from prometheus_client import Metric
 
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.phase.stretch import Counted
+    from homelab_autoscaler.phase.energy import CounterValues
 
 
-class _Row(NamedTuple):
-    who: tuple[str, str]
-    counted: Counted
+class _SlotEnergy(NamedTuple):
+    labels: tuple[str, str]
+    counters: CounterValues
     watts: int | None
-    rated: bool
+    has_estimate: bool
     metered: bool
     currency: str | None
 
 
 def energy_families(
-    slots: Iterable[tuple[tuple[str, str], Node]], groups: Iterable[Group], led: tuple[datetime, datetime] | None
+    slots: Iterable[tuple[tuple[str, str], Node]],
+    groups: Iterable[Group],
+    leader_period: tuple[datetime, datetime] | None,
 ) -> Iterator[Metric]:
-    """The families, one at a time.
+    """Yield the energy metric families one at a time.
 
     Args:
-        slots: each with the values of its labels `group` and `slot`.
-        groups: their pools.
-        led: since when this manager leads, and now; None if it does not, and then the families are empty.
+        slots: Each slot, preceded by the values of its `group` and `slot` labels.
+        groups: The slots' pools.
+        leader_period: `(became leader, now)`. If None, this process is a standby and the families are empty.
     """
-    rows = list(_rows(slots, groups, *led)) if led else []
+    rows = list(_read_slots(slots, groups, *leader_period)) if leader_period else []
     yield _counter(
         "energy_joules",
         "Energy of a machine, measured or declared; a meter's comes at the shutdown",
-        _joules(rows),
+        _joules_samples(rows),
         "source",
     )
     yield _counter(
         "energy_saved_joules",
         "Energy that a machine would have used more, had it idled instead of being off; by declared watts",
-        ((row.who, row.counted.saved_joules) for row in rows if row.rated),
+        ((row.labels, row.counters.saved_joules) for row in rows if row.has_estimate),
     )
-    yield _counter("on_seconds", "Time for which a machine was on", ((row.who, row.counted.on_seconds) for row in rows))
+    yield _counter(
+        "on_seconds", "Time for which a machine was on", ((row.labels, row.counters.on_seconds) for row in rows)
+    )
     yield _counter(
         "cost",
         "What a machine's energy cost, at its pool's price",
         (
-            ((*row.who, row.currency), row.counted.cost_micros / 1e6)
+            ((*row.labels, row.currency), row.counters.cost_micros / 1e6)
             for row in rows
-            if row.currency and (row.rated or row.metered)
+            if row.currency and (row.has_estimate or row.metered)
         ),
         "currency",
     )
@@ -69,34 +73,34 @@ def energy_families(
     )
     for row in rows:
         if row.watts is not None:
-            watts.add_metric((*row.who, EnergySource.DECLARED), row.watts)
+            watts.add_metric((*row.labels, EnergySource.DECLARED), row.watts)
     yield watts
 
 
-def _rows(
+def _read_slots(
     slots: Iterable[tuple[tuple[str, str], Node]], groups: Iterable[Group], since: datetime, now: datetime
-) -> Iterator[_Row]:
+) -> Iterator[_SlotEnergy]:
     pools = {(group.namespace, group.name): group for group in groups}
-    for who, slot in slots:
+    for slot_labels, slot in slots:
         group = pools.get((slot.namespace, slot.group))
-        if (found := counters(slot, group, since, now)) is not None:
-            rated = declared(slot, Draw.ON)[0] is not None
-            yield _Row(who, *found, rated, slot.spec.may_meter, tariff_of(group).currency)
+        if (values := energy_counters(slot, group, since, now)) is not None:
+            has_estimate = estimated_watts(slot, EnergyState.ON)[0] is not None
+            yield _SlotEnergy(slot_labels, *values, has_estimate, slot.spec.may_have_meter, pool_tariff(group).currency)
 
 
-def _joules(rows: Iterable[_Row]) -> Iterator[tuple[tuple[str, ...], float]]:
+def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ...], float]]:
     for row in rows:
-        if row.rated or row.counted.declared_joules:
-            yield (*row.who, EnergySource.DECLARED), row.counted.declared_joules
-        # There from 0 on: `increase` does not see the step with which a series begins.
-        if row.metered or row.counted.measured_joules:
-            yield (*row.who, EnergySource.MEASURED), row.counted.measured_joules
+        if row.has_estimate or row.counters.declared_joules:
+            yield (*row.labels, EnergySource.DECLARED), row.counters.declared_joules
+        # Export the series from 0. Otherwise `increase()` would miss the first measurement.
+        if row.metered or row.counters.measured_joules:
+            yield (*row.labels, EnergySource.MEASURED), row.counters.measured_joules
 
 
-def _counter(name: str, meaning: str, series: Iterable[tuple[tuple[str, ...], float]], *labels: str) -> Metric:
+def _counter(name: str, help_text: str, series: Iterable[tuple[tuple[str, ...], float]], *labels: str) -> Metric:
     family = CounterMetricFamily(
         f"homelab_autoscaler_slot_{name}_total",
-        f"{meaning}. Restarts with the manager",
+        f"{help_text}. Restarts with the manager",
         labels=("group", "slot", *labels),
     )
     for values, number in series:

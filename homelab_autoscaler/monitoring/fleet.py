@@ -1,4 +1,7 @@
-"""Series of machines and pools, read from the caches at the scrape: nothing is kept for a slot."""
+"""Metrics for the current state of machines and pools.
+
+They are computed from the informer caches on each scrape, so no state is kept per slot.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +14,9 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.lifecycle.words import REASONS
+from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.monitoring.energy import energy_families
-from homelab_autoscaler.monitoring.pool_label import PoolLabel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -24,56 +26,80 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
 
-_CONDITIONS = frozenset(SlotCondition)
+
+@dataclass(frozen=True, slots=True)
+class PoolLabel:
+    """Computes the value of the `group` label.
+
+    Attributes:
+        qualified: Use `<namespace>/<name>`. This is needed when the operator watches all namespaces, because pools can
+            share a name and Prometheus drops duplicate series.
+    """
+
+    qualified: bool = False
+
+    def for_group(self, group: Group) -> str:
+        """Return the label value for a pool."""
+        return self._format(group.namespace, group.name)
+
+    def for_slot(self, slot: Node) -> str:
+        """Return the label value for a slot's pool, even if that pool does not exist."""
+        return self._format(slot.namespace, slot.group)
+
+    def _format(self, namespace: str, name: str) -> str:
+        return f"{namespace}/{name}" if self.qualified else name
+
+
+_SLOT_CONDITION_TYPES = frozenset(SlotCondition)
 
 
 @dataclass(frozen=True, slots=True)
-class Fleet:
-    """What one scrape tells of; `led` is since when this manager leads, and now."""
+class FleetSnapshot:
+    """The objects for one scrape. `leader_period` is `(became leader, now)`, or None on a standby."""
 
     groups: Sequence[Group] = ()
     slots: Sequence[Node] = ()
     claims: Sequence[NodeClaim] = ()
     label: PoolLabel = field(default_factory=PoolLabel)
-    led: tuple[datetime, datetime] | None = None
+    leader_period: tuple[datetime, datetime] | None = None
 
 
 class FleetCollector(Collector):
-    """Says how each slot and each pool is. What was not reported yet has no series.
+    """Collects the state of each slot and pool. A value that is not in the status yet has no series.
 
     Args:
-        read: asked once for each scrape.
+        read: Returns the current objects. It is called once per scrape.
     """
 
-    def __init__(self, read: Callable[[], Fleet]) -> None:
+    def __init__(self, read: Callable[[], FleetSnapshot]) -> None:
         self._read = read
 
     def collect(self) -> Iterator[Metric]:
-        """One scrape; a family at a time, so that the samples of a large fleet are never all in memory."""
+        """Yield one metric family at a time, so that the samples of a large fleet are never all in memory."""
         fleet = self._read()
-        slots = [((fleet.label.of_slot(slot), slot.name), slot) for slot in fleet.slots]
-        yield from _states(slots)
-        yield from _attempts(slots, fleet.claims)
-        yield from energy_families(slots, fleet.groups, fleet.led)
-        yield from _pools(fleet)
+        slots = [((fleet.label.for_slot(slot), slot.name), slot) for slot in fleet.slots]
+        yield from _state_metrics(slots)
+        yield from _attempt_metrics(slots, fleet.claims)
+        yield from energy_families(slots, fleet.groups, fleet.leader_period)
+        yield from _pool_metrics(fleet)
 
 
-def _states(slots: Sequence[tuple[tuple[str, str], Node]]) -> Iterator[Metric]:
+def _state_metrics(slots: Sequence[tuple[tuple[str, str], Node]]) -> Iterator[Metric]:
     yield _gauge(
         "slot_phase",
         f"1 for the phase that a slot is in: {', '.join(SlotPhase)}",
         ("group", "slot", "phase"),
-        (((*who, slot.status.phase), 1) for who, slot in slots if slot.status.phase),
+        (((*slot_labels, slot.status.phase), 1) for slot_labels, slot in slots if slot.status.phase),
     )
     yield _gauge(
         "slot_power_state",
-        f"1 for what is known of a machine's power: {', '.join(REASONS.values())}",
+        f"1 for what is known of a machine's power: {', '.join(POWER_REASONS.values())}",
         ("group", "slot", "state"),
         (
-            ((*who, held.reason), 1)
-            for who, slot in slots
-            for held in slot.status.conditions
-            if held.type == SlotCondition.OBSERVED and held.reason in REASONS.values()
+            ((*slot_labels, condition.reason), 1)
+            for slot_labels, slot in slots
+            for condition in slot.status.conditions
+            if condition.type == SlotCondition.OBSERVED and condition.reason in POWER_REASONS.values()
         ),
     )
     yield _gauge(
@@ -81,63 +107,66 @@ def _states(slots: Sequence[tuple[tuple[str, str], Node]]) -> Iterator[Metric]:
         "1 for each condition that holds of a slot",
         ("group", "slot", "condition"),
         (
-            ((*who, held.type), 1)
-            for who, slot in slots
-            for held in slot.status.conditions
-            if held.status == "True" and held.type in _CONDITIONS
+            ((*slot_labels, condition.type), 1)
+            for slot_labels, slot in slots
+            for condition in slot.status.conditions
+            if condition.status == "True" and condition.type in _SLOT_CONDITION_TYPES
         ),
     )
 
 
-def _attempts(slots: Sequence[tuple[tuple[str, str], Node]], claims: Sequence[NodeClaim]) -> Iterator[Metric]:
-    served = {(claim.namespace, claim.slot_name) for claim in claims if claim.live and claim.status.ready_at}
+def _attempt_metrics(slots: Sequence[tuple[tuple[str, str], Node]], claims: Sequence[NodeClaim]) -> Iterator[Metric]:
+    ready_slots = {(claim.namespace, claim.slot_name) for claim in claims if claim.active and claim.status.ready_at}
     yield _gauge(
         "slot_failed_boot_attempts",
         "Boots of a machine that failed in a row; 0 once it was ready",
         ("group", "slot"),
-        ((who, 0 if (slot.namespace, slot.name) in served else _streak(slot)) for who, slot in slots),
+        (
+            (slot_labels, 0 if (slot.namespace, slot.name) in ready_slots else _consecutive_boot_failures(slot))
+            for slot_labels, slot in slots
+        ),
     )
-    tried = {claim.uid: claim.status.shutdown_attempts for claim in claims}
+    attempts_by_claim = {claim.uid: claim.status.shutdown_attempts for claim in claims}
     yield _gauge(
         "slot_shutdown_attempts",
         "Shutdown Jobs so far of a machine that is to go off; 0 of any other",
         ("group", "slot"),
-        ((who, _shutdowns(slot, tried)) for who, slot in slots),
+        ((slot_labels, _shutdown_attempts(slot, attempts_by_claim)) for slot_labels, slot in slots),
     )
     boots = CounterMetricFamily(
         "homelab_autoscaler_slot_activations_total",
         "Boots of a machine since its slot exists; outlasts the manager",
         labels=("group", "slot"),
     )
-    for who, slot in slots:
-        boots.add_metric(who, slot.status.activations_total)
+    for slot_labels, slot in slots:
+        boots.add_metric(slot_labels, slot.status.activations_total)
     yield boots
 
 
-def _streak(slot: Node) -> int:
-    last = slot.status.last_claim
-    return last.attempt if last is not None and last.streak_at is not None else 0
+def _consecutive_boot_failures(slot: Node) -> int:
+    last_claim = slot.status.last_claim
+    return last_claim.attempt if last_claim is not None and last_claim.streak_at is not None else 0
 
 
-def _shutdowns(slot: Node, by_claim: dict[str, int]) -> int:
+def _shutdown_attempts(slot: Node, attempts_by_claim: dict[str, int]) -> int:
     if slot.status.phase is not SlotPhase.DRAINING:
         return 0
-    ledger = ShutdownLedger.read(slot)
-    return by_claim.get(ledger.asker, ledger.attempts)
+    record = ShutdownRecord.read(slot)
+    return attempts_by_claim.get(record.claim_uid, record.attempts)
 
 
-def _pools(fleet: Fleet) -> Iterator[Metric]:
-    groups = {fleet.label.of_group(group): group.status for group in fleet.groups}
-    phases = Counter((fleet.label.of_slot(slot), slot.status.phase) for slot in fleet.slots)
+def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
+    groups = {fleet.label.for_group(group): group.status for group in fleet.groups}
+    phases = Counter((fleet.label.for_slot(slot), slot.status.phase) for slot in fleet.slots)
     yield _gauge(
         "group_slots",
         "Slots of a pool in each phase",
         ("group", "phase"),
         ((key, phases[key]) for key in product(groups, SlotPhase)),
     )
-    pool_of = {(slot.namespace, slot.name): fleet.label.of_slot(slot) for slot in fleet.slots}
-    wanted = Counter(
-        (pool_of.get((claim.namespace, claim.slot_name)), claim.spec.call)
+    pool_by_slot = {(slot.namespace, slot.name): fleet.label.for_slot(slot) for slot in fleet.slots}
+    claim_counts = Counter(
+        (pool_by_slot.get((claim.namespace, claim.slot_name)), claim.spec.call)
         for claim in fleet.claims
         if claim.wants_machine
     )
@@ -145,7 +174,7 @@ def _pools(fleet: Fleet) -> Iterator[Metric]:
         "group_claims",
         f"Claims that want a machine now, by who asked: {', '.join(Call)}",
         ("group", "call"),
-        ((key, wanted[key]) for key in product(groups, Call)),
+        ((key, claim_counts[key]) for key in product(groups, Call)),
     )
     yield _gauge(
         "group_condition",
@@ -155,8 +184,8 @@ def _pools(fleet: Fleet) -> Iterator[Metric]:
     )
 
 
-def _gauge(name: str, meaning: str, labels: Sequence[str], series: Iterable[tuple[Sequence[str], float]]) -> Metric:
-    family = GaugeMetricFamily(f"homelab_autoscaler_{name}", meaning, labels=labels)
+def _gauge(name: str, help_text: str, labels: Sequence[str], series: Iterable[tuple[Sequence[str], float]]) -> Metric:
+    family = GaugeMetricFamily(f"homelab_autoscaler_{name}", help_text, labels=labels)
     for values, number in series:
         family.add_metric(values, number)
     return family

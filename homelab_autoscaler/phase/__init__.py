@@ -1,55 +1,68 @@
-"""Pure functions: from what was read of a slot to what it reports, which state its machine is in, and what fires.
+"""Pure functions that decide a slot's phase, its state machine state and its next power operation.
 
-Nothing here reads a clock, a cache or a file, and nothing here acts. `input` is what the law may look at, `law` the
-table, `usable` what a node says, `owner` which claim speaks for a slot, `history` the report's own record,
-with `stretch` and `booking` for its energy.
+Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
+defines what the table may read, `usable` interprets a Kubernetes node, and `find_owning_claim` picks the claim that counts
+for a slot. `history` and `energy` compute the records that are written along with a phase change.
 """
 
-from homelab_autoscaler.phase.history import HistoryLimits, expire, next_expiry, record, record_energy
-from homelab_autoscaler.phase.input import ClaimFact, ClaimKind, Input
-from homelab_autoscaler.phase.law import (
-    LAW,
+from homelab_autoscaler.phase.decision_table import (
+    RULES,
     MachineState,
     Operation,
-    Row,
+    Rule,
+    can_finalize_claim,
     derive,
-    fires,
-    free,
-    may_release,
-    row,
+    is_free,
+    matching_rule,
+    next_event,
     state,
 )
-from homelab_autoscaler.phase.owner import claim_fact, contested, extra_claims, owning_claim
-from homelab_autoscaler.phase.usable import KUBERNETES_TAINTS, cordon_is_ours, going, power, unusable, usable, waits_for
+from homelab_autoscaler.phase.history import HistoryLimits, expire_history, next_history_expiry, record, record_energy
+from homelab_autoscaler.phase.input import ClaimInput, ClaimKind, Input
+from homelab_autoscaler.phase.owning_claim import (
+    find_owning_claim,
+    has_duplicate_claims,
+    owning_claim_input,
+    superseded_claims,
+)
+from homelab_autoscaler.phase.usable import (
+    KUBERNETES_TAINTS,
+    describe_deletion,
+    describe_finalizers,
+    is_cordoned_by_operator,
+    is_usable,
+    observed_power,
+    unusable_reason,
+)
 
 __all__ = [
     "KUBERNETES_TAINTS",
-    "LAW",
-    "ClaimFact",
+    "RULES",
+    "ClaimInput",
     "ClaimKind",
     "HistoryLimits",
     "Input",
     "MachineState",
     "Operation",
-    "Row",
-    "claim_fact",
-    "contested",
-    "cordon_is_ours",
+    "Rule",
+    "can_finalize_claim",
     "derive",
-    "expire",
-    "extra_claims",
-    "fires",
-    "free",
-    "going",
-    "may_release",
-    "next_expiry",
-    "owning_claim",
-    "power",
+    "describe_deletion",
+    "describe_finalizers",
+    "expire_history",
+    "find_owning_claim",
+    "has_duplicate_claims",
+    "is_cordoned_by_operator",
+    "is_free",
+    "is_usable",
+    "matching_rule",
+    "next_event",
+    "next_history_expiry",
+    "observed_power",
+    "owning_claim_input",
     "record",
     "record_energy",
-    "row",
     "state",
-    "unusable",
-    "usable",
-    "waits_for",
+    "superseded_claims",
+    "unusable_reason",
 ]

@@ -1,12 +1,10 @@
-"""The report's own history, and its only writer.
+"""Compute the status fields that record a slot's phase and its history.
 
-A slot's phase, the claim shown beside it, `previousPhase`, `lastTransitionTime`, the display ring, the ledger of
-boots and the energy record are written through this module alone, by the passes that own a phase write and by the pass
-that the window's end schedules.
-Nothing reads any of it to decide (state management, "The observability fields").
+Only this module produces `phase`, `claim`, `previousPhase`, `lastTransitionTime`, `recentTransitions`, the activation
+counts and the energy record.
 
-The ring is bounded for display (rows and window, in the order of the writes). Counts come from the ledger and never
-through the ring: a bound that a count is read through would be a bound on the count.
+`recentTransitions` is a short list for display. Activations are counted in the separate `recentActivations` list,
+because the length limit of `recentTransitions` would otherwise cap the count.
 """
 
 from __future__ import annotations
@@ -16,111 +14,113 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, SlotPhase, SlotStatus, SlotTransition
-from homelab_autoscaler.phase.booking import advance
+from homelab_autoscaler.phase.energy import advance_energy_record
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.phase.booking import Sight
-    from homelab_autoscaler.phase.input import ClaimFact
+    from homelab_autoscaler.phase.energy import EnergyObservation
+    from homelab_autoscaler.phase.input import ClaimInput
 
-_BOOTS_FROM: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
-_BOOTS_TO: Final = frozenset({SlotPhase.BOOTING, SlotPhase.READY})
+_PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
+_PHASES_AFTER_BOOT: Final = frozenset({SlotPhase.BOOTING, SlotPhase.READY})
 
 
 class HistoryLimits(Protocol):
-    """The three numbers of the history; the settings have them."""
+    """The size limits of a slot's history. `Settings` implements this protocol."""
 
     @property
     def history_ring(self) -> int:
-        """Rows of the display ring."""
+        """Maximum number of entries in `recentTransitions`."""
 
     @property
     def history_window(self) -> float:
-        """Seconds that ring and ledger look back."""
+        """Seconds for which transitions and activations are kept."""
 
     @property
     def history_ledger(self) -> int:
-        """Timestamps in the ledger."""
+        """Maximum number of timestamps in `recentActivations`."""
 
 
-def record(  # noqa: PLR0917 - the order of a sentence: this status became that phase at, by, because
+def record(  # noqa: PLR0917 - all six arguments are required
     status: SlotStatus,
     phase: SlotPhase,
     at: datetime,
-    claim: ClaimFact | None,
+    claim: ClaimInput | None,
     reason: str,
     limits: HistoryLimits,
 ) -> JsonObject:
-    """The fields of a status merge patch that record the phase and the claim beside it.
+    """Return the status patch that records the slot's phase and active claim.
 
-    An activation is counted when a slot that was off or pending is booting, or ready already because nobody reported
-    in between (a manager that was down): that is a boot of its machine, while a ready machine that is cordoned, or a
-    draining one that is wanted again, was never off. One that its owner gave back while it was off boots as well.
+    An activation is counted when the phase changes from off or pending to booting. A direct change to ready counts too,
+    because the operator may have been down during the boot. So does the boot of a reclaimed machine that was returned
+    while off. A machine that is cordoned, or requested again while draining, was never off and is not counted.
 
     Args:
-        status: the slot's status as it was read; the compare-and-set that guards it is the caller's.
-        phase: the phase that the law derives now.
-        at: the instant of the change.
-        claim: the owning claim of the pass, None without one.
-        reason: why, in a word, for the ring; "" if there is nothing to say.
-        limits: bounds of ring and ledger.
+        status: The slot's status as read. The caller must make the write conditional on it.
+        phase: The phase derived from the decision table.
+        at: The time of the change.
+        claim: The owning claim, or None.
+        reason: A one-word reason for the entry in `recentTransitions`, or "".
+        limits: The size limits of the history.
 
     Returns:
-        Fields under `status` in wire names; empty when nothing changes, and then nothing is to be written.
+        Merge patch fields under `status`, by their JSON names. Empty if nothing changes.
     """
     fields: JsonObject = {}
-    shown = claim.name if claim and claim.phase.live else ""
-    if shown != status.claim:
-        fields["claim"] = shown or None
+    claim_name = claim.name if claim and claim.phase.active else ""
+    if claim_name != status.claim:
+        fields["claim"] = claim_name or None
     if phase is status.phase:
         return fields
-    since = at - timedelta(seconds=limits.history_window)
+    cutoff = at - timedelta(seconds=limits.history_window)
     entry = SlotTransition(at=at, from_phase=status.phase, to=phase, claim=claim.name if claim else "", reason=reason)
-    ring = [row for row in status.recent_transitions if row.at > since]
+    transitions = [transition for transition in status.recent_transitions if transition.at > cutoff]
     fields |= {
         "phase": phase.value,
         "previousPhase": status.phase.value if status.phase else None,
         "lastTransitionTime": format_time(at),
-        "recentTransitions": [row.to_json() for row in [*ring, entry][-limits.history_ring :]],
+        "recentTransitions": [transition.to_json() for transition in [*transitions, entry][-limits.history_ring :]],
     }
-    ledger = [instant for instant in status.recent_activations if instant > since]
-    returned_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
-    if phase in _BOOTS_TO and (status.phase in _BOOTS_FROM or returned_off):
-        ledger.append(at)
+    activations = [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
+    returned_while_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
+    if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off):
+        activations.append(at)
         fields["activationsTotal"] = status.activations_total + 1
-    return fields | _ledger_fields(status, ledger[-limits.history_ledger :])
+    return fields | _activation_fields(status, activations[-limits.history_ledger :])
 
 
-def record_energy(slot: Node, sight: Sight) -> JsonObject:
-    """The field of a status merge patch that carries the energy record on; empty when it stays as it is.
+def record_energy(slot: Node, observation: EnergyObservation) -> JsonObject:
+    """Return the status patch that updates the energy record. It is empty if nothing changes.
 
-    Only for a write that changes phase or power, and that is bound to the slot as it was read.
+    Use it only in a write that changes the phase or the power state and is conditional on the slot's resourceVersion.
     """
-    after = advance(slot, sight)
-    return {} if after is None else {"energy": after.to_replacement()}
+    updated = advance_energy_record(slot, observation)
+    return {} if updated is None else {"energy": updated.to_replacement_patch()}
 
 
-def expire(status: SlotStatus, now: datetime, limits: HistoryLimits) -> JsonObject:
-    """The fields of a status merge patch that drop what left the window; empty when nothing did."""
-    since = now - timedelta(seconds=limits.history_window)
+def expire_history(status: SlotStatus, now: datetime, limits: HistoryLimits) -> JsonObject:
+    """Return the status patch that drops entries older than the history window. It may be empty."""
+    cutoff = now - timedelta(seconds=limits.history_window)
     fields: JsonObject = {}
-    ring = [row for row in status.recent_transitions if row.at > since]
-    if len(ring) < len(status.recent_transitions):
-        fields["recentTransitions"] = [row.to_json() for row in ring]
-    return fields | _ledger_fields(status, [instant for instant in status.recent_activations if instant > since])
+    transitions = [transition for transition in status.recent_transitions if transition.at > cutoff]
+    if len(transitions) < len(status.recent_transitions):
+        fields["recentTransitions"] = [transition.to_json() for transition in transitions]
+    return fields | _activation_fields(
+        status, [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
+    )
 
 
-def next_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime | None:
-    """When the first row of ring or ledger leaves the window: `expire` has something to do from then on."""
-    instants = [row.at for row in status.recent_transitions] + status.recent_activations
-    return min(instants) + timedelta(seconds=limits.history_window) if instants else None
+def next_history_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime | None:
+    """Return when the oldest history entry expires, or None if there are no entries."""
+    times = [transition.at for transition in status.recent_transitions] + status.recent_activations
+    return min(times) + timedelta(seconds=limits.history_window) if times else None
 
 
-def _ledger_fields(status: SlotStatus, ledger: list[datetime]) -> JsonObject:
+def _activation_fields(status: SlotStatus, activations: list[datetime]) -> JsonObject:
     fields: JsonObject = {}
-    if ledger != status.recent_activations:
-        fields["recentActivations"] = [format_time(instant) for instant in ledger]
-    if len(ledger) != status.activations_last24_h:
-        fields["activationsLast24H"] = len(ledger)
+    if activations != status.recent_activations:
+        fields["recentActivations"] = [format_time(activated_at) for activated_at in activations]
+    if len(activations) != status.activations_last24_h:
+        fields["activationsLast24H"] = len(activations)
     return fields

@@ -1,6 +1,7 @@
-"""The input of every decision about a slot: the veto, the owning claim, observed power, usability, and three footnotes.
+"""The input of the decision table.
 
-All of it is read from objects of the present pass. No report is among it.
+The input is built from the objects read in the current reconcile. It never includes the status that the operator
+reports for a slot, so a stale report cannot cause a power operation.
 """
 
 from __future__ import annotations
@@ -12,89 +13,89 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 
 
 class ClaimKind(StrEnum):
-    """What the owning claim asks for; one column of the law."""
+    """The state of a slot's owning claim, as far as the decision table distinguishes it."""
 
     NONE = "none"
     PENDING = "pending"
     BOOTING = "booting"
     READY = "ready"
-    MARKED = "marked"
+    DELETING = "marked"
     TERMINAL = "terminal"
 
 
 @dataclass(frozen=True, slots=True)
-class ClaimFact:
-    """The slot's owning claim as the law sees it.
+class ClaimInput:
+    """The fields of the owning claim that the decision table uses.
 
     Attributes:
-        phase: the claim's phase; an empty one has been read as pending.
-        marked: the claim has a deletionTimestamp.
-        uid: identity of the claim; a decision holds for this uid only.
-        name: for people and for the history.
+        phase: The claim's phase. An empty phase is read as pending.
+        deleting: The claim has a deletionTimestamp.
+        uid: The claim's UID. A decision is valid for this UID only.
+        name: The claim's name, used in messages and in the slot's history.
     """
 
     phase: ClaimPhase
-    marked: bool = False
+    deleting: bool = False
     uid: str = ""
     name: str = ""
 
     @classmethod
-    def of(cls, claim: NodeClaim) -> ClaimFact:
-        """The fact that a claim object states."""
-        return cls(phase=claim.phase, marked=claim.marked, uid=claim.uid, name=claim.name)
+    def from_claim(cls, claim: NodeClaim) -> ClaimInput:
+        """Build the input from a NodeClaim."""
+        return cls(phase=claim.phase, deleting=claim.deleting, uid=claim.uid, name=claim.name)
 
     @property
     def kind(self) -> ClaimKind:
-        """Terminal wins over marked: an ended claim that is being deleted asks for nothing."""
+        """The claim's kind. A finished claim is terminal even while it is being deleted."""
         if self.phase.terminal:
             return ClaimKind.TERMINAL
-        return ClaimKind.MARKED if self.marked else ClaimKind(self.phase.value)
+        return ClaimKind.DELETING if self.deleting else ClaimKind(self.phase.value)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Input:
-    """Everything that the law may look at.
+    """Everything that the decision table may read about a slot.
 
     Attributes:
-        held: a NodeReclaim names the slot; comes before everything else.
-        claim: the owning claim (`phase.owner`), None without one.
-        power: observed power of the node (`phase.usable.power`).
-        usable: the node can take the pool's work (`phase.usable.usable`).
-        off_confirmed: observed off *and* the kubelet is silent (model section 7). Means nothing while power is on.
-        debt: the owning claim, or one that the slot alone remembers, may have switched the machine on and nothing has
-            proven that it went off again.
-        kubelet_alive: the node's Lease was renewed between two of our own reads, whatever Ready says.
-        shutdown_in_flight: a shutdown Job of the slot is unfinished, or one ended less than `off_settle` ago and the
-            machine is still on. The second half never holds for a machine that is off.
-        contested: more than one claim of the slot is live; then superseding is the only act and nothing fires.
-        other_job_unfinished: a lifecycle Job of the slot that is not part of the operation being asked for is
-            unfinished; no second operation starts beside it.
+        reclaimed: The machine's owner has reclaimed it. This takes precedence over all other fields.
+        claim: The owning claim, or None if there is none.
+        power: The observed power state. See `observed_power`.
+        usable: The node can accept pods. See `is_usable`.
+        off_confirmed: The machine is observed off and its kubelet heartbeat has stopped. Meaningless while `power` is
+            on.
+        shutdown_pending: The operator may have powered the machine on, and nothing has proven that it is off again.
+        kubelet_alive: The node is not Ready, but its kubelet is still running. For example, it still renews its Lease.
+        shutdown_in_flight: A shutdown Job is unfinished, or one ended less than `off_settle` ago and the machine still
+            counts as on.
+        has_duplicate_claims: The slot has more than one active claim. No operation starts until the extra claims are
+            superseded.
+        other_job_unfinished: A lifecycle Job of another operation is unfinished. A slot runs one operation at a time.
     """
 
-    held: bool = False
-    claim: ClaimFact | None = None
+    reclaimed: bool = False
+    claim: ClaimInput | None = None
     power: PowerState = PowerState.OFF
     usable: bool = False
     off_confirmed: bool = False
-    debt: bool = False
+    shutdown_pending: bool = False
     kubelet_alive: bool = False
     shutdown_in_flight: bool = False
-    contested: bool = False
+    has_duplicate_claims: bool = False
     other_job_unfinished: bool = False
 
     @property
     def claim_kind(self) -> ClaimKind:
-        """The owning claim's column."""
+        """The kind of the owning claim, or NONE if there is none."""
         return self.claim.kind if self.claim else ClaimKind.NONE
 
     @property
     def counts_as_on(self) -> bool:
-        """Footnote 3: must be treated as on where nobody wants the machine.
+        """Whether the machine must be treated as on when no claim requests it.
 
-        True for a machine that is observed on, for one whose kubelet still renews its Lease, and for one on which
-        a debt was left, whether its claim is still there or not. It is *not* the observed power: rows with a wanting
-        claim look at that.
+        This is broader than the observed power state. It also covers a running kubelet on a node that is not Ready, and
+        a pending shutdown, even if the claim that caused it is gone. Rules for a claim that still requests the machine
+        use the observed power state instead.
         """
         if self.power is PowerState.ON or self.kubelet_alive:
             return True
-        return self.debt and self.claim_kind in (ClaimKind.NONE, ClaimKind.MARKED, ClaimKind.TERMINAL)
+        return self.shutdown_pending and self.claim_kind in (ClaimKind.NONE, ClaimKind.DELETING, ClaimKind.TERMINAL)

@@ -1,7 +1,6 @@
-"""What a node says about its machine: is it on, and can it take the pool's work.
+"""Interpret a Kubernetes node: whether its machine is on, and whether it can accept pods.
 
-One predicate for the readiness gate, the claim and the report (state management, "Ready means the machine can take
-the pool's work"), so that the three cannot drift apart.
+The readiness gate, the claim and the slot's status all use these functions, so they always agree.
 """
 
 from __future__ import annotations
@@ -9,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import readable
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import PowerState
 
 if TYPE_CHECKING:
@@ -25,106 +24,107 @@ KUBERNETES_TAINTS: Final = frozenset(
         names.TAINT_UNINITIALIZED,
     }
 )
-"""Taints by which Kubernetes itself keeps all pods away from a node that says Ready, whatever their effect.
+"""Taints with which Kubernetes keeps pods off a Ready node. They count regardless of their effect.
 
-Those of memory, disk and process pressure are not among them: a fresh node that still unpacks its images has them at
-times, and passes.
+The memory, disk and PID pressure taints are left out. A new node can have them briefly while it unpacks images.
 """
 
-_CORDONERS: Final = frozenset({"drain", "reclaim"})
-_NAMED_FINALIZERS: Final = 3
+_OWN_CORDON_VALUES: Final = frozenset({"drain", "reclaim"})
+_MAX_LISTED_FINALIZERS: Final = 3
 
 
-def power(node: CoreNode | None) -> PowerState:
-    """Observed power: on iff the node's Ready condition is True. A node that is not there is off."""
+def observed_power(node: CoreNode | None) -> PowerState:
+    """Return ON if the node's Ready condition is True, and OFF otherwise or if there is no node."""
     ready = node.condition("Ready") if node else None
     return PowerState.ON if ready and ready.status == "True" else PowerState.OFF
 
 
-def cordon_is_ours(node: CoreNode) -> bool:
-    """Whether the node is cordoned and the cordon carries our mark; only then may we uncordon.
+def is_cordoned_by_operator(node: CoreNode) -> bool:
+    """Return whether the operator cordoned the node. It never removes any other cordon."""
+    return node.spec.unschedulable and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) in _OWN_CORDON_VALUES
 
-    A mark that says anything else than we write says that the cordon is somebody else's.
+
+def describe_deletion(node: CoreNode) -> str | None:
+    """Return a message that explains why a deleted node still exists, or None if it is not being deleted.
+
+    Such a node is unusable. A starting kubelet takes over the existing object and does not register again after the
+    object disappears.
     """
-    return node.spec.unschedulable and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) in _CORDONERS
+    return f"node {node.name} is being deleted: {describe_finalizers(node)}" if node.deleting else None
 
 
-def going(node: CoreNode) -> str | None:
-    """What is said of a node object that is being deleted, and of what keeps it; None if it is not being deleted.
-
-    A kubelet takes such an object over when its machine boots, and does not register again once it is gone.
-    """
-    return f"node {node.name} is being deleted: {waits_for(node)}" if node.marked else None
-
-
-def waits_for(node: CoreNode) -> str:
-    """Which finalizers keep a node object that was asked to go; the first few are named."""
-    named = ", ".join(readable(name, 128) for name in node.metadata.finalizers[:_NAMED_FINALIZERS])
-    more = len(node.metadata.finalizers) - _NAMED_FINALIZERS
-    return f"it waits for finalizers {named}{f' and {more} more' if more > 0 else ''}"
+def describe_finalizers(node: CoreNode) -> str:
+    """Return a message that lists the first few finalizers of a node."""
+    listed = ", ".join(sanitize_message(name, 128) for name in node.metadata.finalizers[:_MAX_LISTED_FINALIZERS])
+    unlisted = len(node.metadata.finalizers) - _MAX_LISTED_FINALIZERS
+    return f"it waits for finalizers {listed}{f' and {unlisted} more' if unlisted > 0 else ''}"
 
 
-def unusable(
+def unusable_reason(
     node: CoreNode | None,
     readiness_taints: Sequence[Taint],
     *,
     ignore_own_cordon: bool = False,
-    lifted: Sequence[Taint] = (),
+    ignored_taints: Sequence[Taint] = (),
 ) -> str | None:
-    """Why the node cannot take the pool's work.
+    """Return why the node cannot accept pods, or None if it can.
 
     Args:
-        node: the machine's node, None if it is not registered.
-        readiness_taints: the group's `nodeReadinessTaints`. Compared by key and effect, as Kubernetes does.
-        ignore_own_cordon: for the readiness gate, which lifts our own cordon itself and then asks again. A cordon
-            that is not ours keeps the node unusable all the same.
-        lifted: for the gate too: taints that it takes away itself, since the slot says so. Of Kubernetes' own only:
-            a readiness taint is there to be waited for.
+        node: The machine's node, or None if it is not registered.
+        readiness_taints: The Group's `nodeReadinessTaints`. They are compared by key and effect, as in Kubernetes.
+        ignore_own_cordon: Ignore a cordon set by the operator. The readiness gate removes that cordon and then checks
+            again.
+        ignored_taints: Taints that the readiness gate is about to remove. Only those in `KUBERNETES_TAINTS` are
+            ignored. Readiness taints must always be waited for.
 
     Returns:
-        None if it is usable, else the reason in words, for conditions, events and `explain`.
+        A message for conditions, events and `explain`, or None.
     """
     if node is None:
         return "the node is not registered"
-    leaving = going(node)
-    if leaving is not None:
-        return leaving
+    deletion_message = describe_deletion(node)
+    if deletion_message is not None:
+        return deletion_message
     ready = node.condition("Ready")
     if ready is None or ready.status != "True":
-        said = f"Ready is {ready.status}" if ready else "it reports no Ready condition"
-        why = readable(ready.reason, 128) if ready else ""
-        return f"node {node.name} is not ready: {said}{f' ({why})' if why else ''}"
-    tainted = _tainted(node, readiness_taints, lifted)
-    if tainted is not None:
-        return tainted
-    if node.spec.unschedulable and not (ignore_own_cordon and cordon_is_ours(node)):
-        return f"node {node.name} is cordoned {_by_whom(node)}"
+        detail = f"Ready is {ready.status}" if ready else "it reports no Ready condition"
+        reason = sanitize_message(ready.reason, 128) if ready else ""
+        return f"node {node.name} is not ready: {detail}{f' ({reason})' if reason else ''}"
+    taint_message = _describe_blocking_taints(node, readiness_taints, ignored_taints)
+    if taint_message is not None:
+        return taint_message
+    if node.spec.unschedulable and not (ignore_own_cordon and is_cordoned_by_operator(node)):
+        return f"node {node.name} is cordoned {_describe_cordon_source(node)}"
     return None
 
 
-def _by_whom(node: CoreNode) -> str:
-    """Who cordoned the node. The autoscaler's own cordon comes moments before it withdraws the claim."""
-    if cordon_is_ours(node):
+def _describe_cordon_source(node: CoreNode) -> str:
+    """Describe who cordoned the node. Cluster Autoscaler does so just before it releases the claim."""
+    if is_cordoned_by_operator(node):
         return "by this operator"
     if any(taint.key == names.TAINT_TO_BE_DELETED for taint in node.spec.taints):
         return "by the autoscaler, which empties it and is about to withdraw it"
     return "by someone else"
 
 
-def _tainted(node: CoreNode, readiness_taints: Sequence[Taint], lifted: Sequence[Taint]) -> str | None:
-    gone = {(taint.key, taint.effect) for taint in lifted}
-    kept_away = [
+def _describe_blocking_taints(
+    node: CoreNode, readiness_taints: Sequence[Taint], ignored_taints: Sequence[Taint]
+) -> str | None:
+    ignored = {(taint.key, taint.effect) for taint in ignored_taints}
+    builtin = [
         f"{taint.key}:{taint.effect}"
         for taint in node.spec.taints
-        if taint.key in KUBERNETES_TAINTS and (taint.key, taint.effect) not in gone
+        if taint.key in KUBERNETES_TAINTS and (taint.key, taint.effect) not in ignored
     ]
-    if kept_away:
-        return f"node {node.name} is kept free of pods by Kubernetes' own taint {', '.join(kept_away)}"
-    waits_for = {(taint.key, taint.effect) for taint in readiness_taints}
-    carried = [f"{taint.key}:{taint.effect}" for taint in node.spec.taints if (taint.key, taint.effect) in waits_for]
-    return f"node {node.name} still carries the readiness taint {', '.join(carried)}" if carried else None
+    if builtin:
+        return f"node {node.name} is kept free of pods by Kubernetes' own taint {', '.join(builtin)}"
+    readiness_keys = {(taint.key, taint.effect) for taint in readiness_taints}
+    remaining = [
+        f"{taint.key}:{taint.effect}" for taint in node.spec.taints if (taint.key, taint.effect) in readiness_keys
+    ]
+    return f"node {node.name} still carries the readiness taint {', '.join(remaining)}" if remaining else None
 
 
-def usable(node: CoreNode | None, readiness_taints: Sequence[Taint]) -> bool:
-    """Whether the node exists and stays, is Ready, carries none of those taints, and is not cordoned."""
-    return unusable(node, readiness_taints) is None
+def is_usable(node: CoreNode | None, readiness_taints: Sequence[Taint]) -> bool:
+    """Return whether the node exists, is Ready, and is not being deleted, cordoned or blocked by a taint."""
+    return unusable_reason(node, readiness_taints) is None

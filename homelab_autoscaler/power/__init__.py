@@ -1,7 +1,6 @@
-"""Power drivers: how a lifecycle Job switches a machine whose slot names a device instead of a script.
+"""Power drivers, which a Job uses to power a machine on or off through a device such as a BMC or a smart plug.
 
-`order` is what the manager tells the Job, and all of this package that the manager imports. The Job's side: `run` is
-the process, `switching` the one way in which any machine is switched and its end proven, `driver` what a device has to
-know for that, `drivers` one file for each kind of device.
-Source: power drivers, sections 2 and 4.
+The operator imports only `request`, which describes the work of one Job. Inside the Job, `run` is the entry point,
+`switching` retries commands and confirms the result, `driver` defines the driver interface, and `drivers` has one
+module per kind of device. See docs/design/power-drivers.md.
 """

@@ -1,7 +1,7 @@
-"""Driver: what a device has to know so that a machine can be switched through it, and the words for what goes wrong.
+"""The interface of a power driver, and the errors and exit codes of a power Job.
 
-A driver asks and tells, and waits for nothing: when to ask again, when to cut and what proves the end is decided in
-`switching`, the same for all.
+A driver only reads the power state and sends commands. Retries, forced power-off and confirmation are implemented once
+for all drivers in `switching`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
-from homelab_autoscaler.power.meter import Reading
+from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import Redactor
 
 if TYPE_CHECKING:
@@ -21,141 +21,141 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeModel
 
 
-class Says(StrEnum):
-    """What is known of the machine's power when its device was asked."""
+class PowerState(StrEnum):
+    """A machine's power state as reported by its device."""
 
     ON = "on"
     OFF = "off"
-    SILENT = "silent"
-    """Nobody answers where the machine itself would."""
+    NO_RESPONSE = "silent"
+    """The machine itself was contacted and did not respond."""
     UNKNOWN = "unknown"
-    """The device has no way to tell, or does not know."""
+    """The device cannot report the state, or does not know it."""
 
 
-class Exit(IntEnum):
-    """How a Job that runs drivers ends. The law reads these codes; see the table in docs/power/ends.md."""
+class ExitCode(IntEnum):
+    """Exit code of a power Job. The operator acts on these codes. See the table in docs/power/ends.md."""
 
     DONE = 0
     SETTING = 10
     CREDENTIALS = 11
     CONNECTION = 12
-    REFUSED = 13
-    UNPROVEN = 14
-    NOBODY = 15
+    REJECTED = 13
+    UNCONFIRMED = 14
+    UNREACHABLE = 15
 
 
 class PowerError(Exception):
-    """Switching failed. The text is one line for people: the cause, then the fix; no secret is in it."""
+    """A power operation failed. The message is one line with the cause and the fix, and contains no secret."""
 
-    code: ClassVar[Exit]
+    code: ClassVar[ExitCode]
 
 
 class SettingError(PowerError):
-    """The slot says something that cannot be. Nothing was sent."""
+    """The slot's settings are invalid. No command was sent."""
 
-    code = Exit.SETTING
+    code = ExitCode.SETTING
 
 
 class CredentialsError(PowerError):
-    """The device does not take our credentials, or we do not take its own. Nothing was sent."""
+    """The device rejected the credentials, or its certificate or host key is not trusted. No command was sent."""
 
-    code = Exit.CREDENTIALS
+    code = ExitCode.CREDENTIALS
 
 
 class ConnectError(PowerError):
-    """The device does not answer."""
+    """The device did not respond."""
 
-    code = Exit.CONNECTION
-
-
-class RefusedError(PowerError):
-    """The device understood the command and does not carry it out."""
-
-    code = Exit.REFUSED
+    code = ExitCode.CONNECTION
 
 
-class NotSupportedError(RefusedError):
-    """The device has no such command: only that leads from asking to cutting, where the slot allows it."""
+class CommandRejectedError(PowerError):
+    """The device received the command and rejected it."""
+
+    code = ExitCode.REJECTED
 
 
-class BusyError(RefusedError):
-    """The device still does something else; the same command may be taken in a moment."""
+class NotSupportedError(CommandRejectedError):
+    """The device does not support the command. Only this error triggers the `hardIfNoSoft` fallback."""
 
 
-class UnprovenError(PowerError):
-    """A command was sent, and nothing shows that the machine followed."""
-
-    code = Exit.UNPROVEN
+class BusyError(CommandRejectedError):
+    """The device is busy. It may accept the same command later."""
 
 
-class FailedError(UnprovenError):
-    """The device began, and says that it failed. How far it came is not known; waiting does not help."""
+class UnconfirmedError(PowerError):
+    """A command may have been delivered, but its effect could not be confirmed."""
+
+    code = ExitCode.UNCONFIRMED
 
 
-class NobodyError(PowerError):
-    """Nobody answered, from the first try to the last. That is no proof of anything."""
+class CommandFailedError(UnconfirmedError):
+    """The device started the command and reported a failure. The power state is unknown, and waiting will not help."""
 
-    code = Exit.NOBODY
+
+class UnreachableError(PowerError):
+    """The machine did not respond to any attempt. This does not prove that it is off."""
+
+    code = ExitCode.UNREACHABLE
 
 
 class StoppedError(Exception):
-    """The Job was asked to end: no further command is sent, the machine is somebody's who wants it."""
+    """The Job was asked to terminate, so no further command may be sent."""
 
 
-class Clock(Protocol):
-    """Time for a Job that waits."""
+class DriverClock(Protocol):
+    """The clock of a power Job. Its waits end when the Job is asked to terminate."""
 
     def monotonic(self) -> float:
-        """Seconds since some instant."""
+        """Return monotonic time in seconds."""
 
     def wait(self, seconds: float) -> None:
-        """Let time pass.
+        """Sleep for `seconds`.
 
         Raises:
-            StoppedError: the Job was asked to end.
+            StoppedError: The Job was asked to terminate.
         """
 
 
-class Tools:
-    """What the Job gives to a driver.
+class DriverContext:
+    """The Secrets, the clock and the progress that the drivers of one Job share.
 
     Args:
-        secrets: directories, each called like the Secret that it holds.
-        clock: the Job's.
-        sender: the Job's name, for devices that keep a log of who asked.
+        secrets: One directory per mounted Secret, named after the Secret.
+        clock: The Job's clock.
+        job_name: Sent to devices that log their clients.
 
     Attributes:
-        sent: whether a command may have reached a device.
-        shown: what the last device that was asked showed of the machine.
-        meter: what its meter showed afterwards.
-        redactor: knows every Secret value that was read. Shorten text from a device only with its `excerpt`.
+        command_sent: Whether a command may have reached a device.
+        reported_state: The power state that the last device reported.
+        meter: The meter reading taken after the last step.
+        redactor: Knows every Secret value that was read. Shorten text from a device only with its `excerpt`.
     """
 
-    def __init__(self, secrets: Iterable[Path], clock: Clock, sender: str = "") -> None:
+    def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
         self._secrets = {path.name: path for path in secrets}
-        self.sender = sender
+        self.job_name = job_name
         self.clock = clock
-        self.sent = False
-        self.shown = Says.UNKNOWN
-        self.meter = Reading()
+        self.command_sent = False
+        self.reported_state = PowerState.UNKNOWN
+        self.meter = MeterReading()
         self.redactor = Redactor()
 
     def secret(self, name: str, key: str) -> str:
-        """A value of a Secret, without the line feed that editors put at its end.
+        """Return a value of a Secret without trailing newlines.
 
         Raises:
-            SettingError: the Secret has no such key.
+            SettingError: The Secret has no such key.
         """
-        found = self.optional_secret(name, key)
-        if found is None:
+        value = self.optional_secret(name, key)
+        if value is None:
             directory = self._secrets.get(name)
             present = sorted(path.name for path in directory.iterdir() if path.is_file()) if directory else []
-            known = f"it has {', '.join(present)}" if present else "it is empty"
-            raise SettingError(f'Secret "{name}" has no key "{key}" ({known}): add it')
-        return found
+            hint = f"it has {', '.join(present)}" if present else "it is empty"
+            raise SettingError(f'Secret "{name}" has no key "{key}" ({hint}): add it')
+        return value
 
     def optional_secret(self, name: str, key: str) -> str | None:
-        """As `secret`; None if the key is not there."""
+        """Return a value of a Secret without trailing newlines, or None if the key is missing."""
         if name not in self._secrets or not (path := self._secrets[name] / key).is_file():
             return None
         value = path.read_text(encoding="utf-8").rstrip("\r\n")
@@ -163,93 +163,93 @@ class Tools:
         return value
 
     def secret_file(self, name: str, key: str) -> Path:
-        """Where a value of a Secret lies, for libraries that read files; raises as `secret`."""
+        """Return the path of a Secret value, for libraries that read files. Raises the same error as `secret`."""
         self.secret(name, key)
         return self._secrets[name] / key
 
     @contextmanager
-    def command(self) -> Iterator[None]:
-        """Around every command that can change the machine's power, and around nothing else.
+    def sending_command(self) -> Iterator[None]:
+        """Record that a command may be sent. Use this only for commands that can change the power state.
 
         Raises:
-            StoppedError: the Job was asked to end; the command must not leave.
+            StoppedError: The Job was asked to terminate, so the command must not be sent.
         """
         self.clock.wait(0)
-        before, self.sent = self.sent, True
+        sent_before, self.command_sent = self.command_sent, True
         try:
             yield
-        except (SettingError, CredentialsError, ConnectError, RefusedError):
-            # The device, or the way to it, says that this command did nothing.
-            self.sent = before
+        except (SettingError, CredentialsError, ConnectError, CommandRejectedError):
+            # These errors guarantee that the command had no effect.
+            self.command_sent = sent_before
             raise
 
 
 class Driver(ABC):
-    """One device, for the time of one Job.
+    """Controls one device for the duration of one Job.
 
-    A driver raises `ConnectError` when nothing arrived, and what else `PowerError` has for what it knows. Any other
-    exception counts as "sent, not proven" once a command was sent.
+    A driver raises `ConnectError` if a request did not reach the device, and another `PowerError` if it knows the
+    cause. Any other exception counts as an unconfirmed result once a command was sent.
 
     Args:
-        settings: what the slot says, checked by the API server.
-        tools: of the Job.
+        settings: The driver's settings from the slot, already validated by the API server.
+        context: The Job's Secrets and clock.
     """
 
     model: ClassVar[type[KubeModel]]
-    """The shape of its settings, in `homelab_api.drivers`."""
-    silence_proves: ClassVar[bool] = False
-    """Whether the machine itself is asked: after an accepted command its silence means off."""
-    relay: ClassVar[bool] = False
-    """Whether it stands between the machine and the mains: it cuts, and says nothing of the system behind it."""
+    """The model of the driver's settings, from `homelab_api.drivers`."""
+    no_response_means_off: ClassVar[bool] = False
+    """True if the driver contacts the machine itself. No response after an accepted shutdown then means off."""
+    is_relay: ClassVar[bool] = False
+    """True if the device switches mains power. It removes power at once and cannot see the operating system."""
 
-    def __init__(self, settings: Any, tools: Tools) -> None:  # Any: each driver declares its own model
-        self.tools = tools
+    def __init__(self, settings: Any, context: DriverContext) -> None:  # Each driver declares its own settings model.
+        self.context = context
         del settings
 
     @abstractmethod
-    def read(self) -> Says:
-        """What the device says of the machine now.
+    def read(self) -> PowerState:
+        """Return the power state that the device currently reports.
 
         Raises:
-            FailedError: the device says that the last command came to nothing. Said once.
+            CommandFailedError: The device reports that the last command failed. This is raised only once.
         """
 
-    def switch_on(self) -> None:
-        """Ask for power. Returns when the device took the command.
+    def power_on(self) -> None:
+        """Send the power-on command. Return when the device has accepted it.
 
         Raises:
-            UnprovenError: it may have taken it; looking will tell.
-            FailedError: it began, and failed.
+            UnconfirmedError: The device may have accepted the command. The caller polls to find out.
+            CommandFailedError: The device started the command and it failed.
         """
         raise SettingError("this device cannot switch a machine on: use another driver under power.startup")
 
-    def switch_off(self) -> None:
-        """Ask the system to go, or cut it where the device knows nothing else.
+    def power_off(self) -> None:
+        """Request a graceful shutdown. A relay removes power instead.
 
         Raises:
-            NotSupportedError: the device cannot ask.
+            NotSupportedError: The device cannot request a graceful shutdown.
         """
         raise SettingError("this device cannot switch a machine off: use another driver under power.shutdown")
 
-    def cut(self) -> None:
-        """Take the power away from a running system."""
+    def force_off(self) -> None:
+        """Remove power without shutting down the operating system."""
         raise NotSupportedError("this device cannot cut a machine")
 
     def watts(self) -> float | None:
-        """What the machine draws; None if the device has no meter."""
+        """Return the current power draw, or None if the device has no meter."""
         return None
 
     def watt_hours(self) -> float | None:
-        """The total of its meter; None if it keeps none."""
+        """Return the meter's total energy, or None if the device does not count it."""
         return None
 
-    def answer(self, says: Says) -> str:
-        """What a Job that only asks tells people."""
-        return f"the machine is {says}, as its device says"
+    def describe_state(self, state: PowerState) -> str:
+        """Return the message of a Job that only queries the power state."""
+        return f"the machine is {state}, as its device says"
 
-    def unseen(self) -> str:
-        """Why `read` knows nothing, for people."""
+    def explain_unknown_state(self) -> str:
+        """Return the explanation for the user when `read` returns UNKNOWN."""
         return "this kind of device has no way to show it"
 
-    def close(self) -> None:  # noqa: B027 - most have nothing to close
-        """End sessions. Called at every end that the process survives."""
+    def close(self) -> None:  # noqa: B027 - overriding is optional
+        """Close connections and sessions. This is called after success and after failure."""

@@ -1,4 +1,4 @@
-"""The public key of a host with an SSH server, as a slot names it."""
+"""Fetches the public key of an SSH server for the slot's `hostKey` field."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from typing import Final
 
 import asyncssh
 
-_PATIENCE: Final = 15.0
+_TIMEOUT: Final = 15.0
 
 
 def host_key(host: str, port: int) -> str:
-    """Its kind and key on one line, without a comment.
+    """Return the server's key type and public key on one line, without a comment.
 
     Raises:
-        OSError: nobody answers.
-        asyncssh.Error: who answers has no key for us.
+        OSError: The server did not respond.
+        asyncssh.Error: The key exchange failed.
     """
-    return asyncio.run(_asked(host, port)).export_public_key().decode().strip()
+    return asyncio.run(_fetch_key(host, port)).export_public_key().decode().strip()
 
 
-async def _asked(host: str, port: int) -> asyncssh.SSHKey:
-    async with asyncio.timeout(_PATIENCE):
-        found = await asyncssh.get_server_host_key(host, port, config=None)
-    if found is None:
+async def _fetch_key(host: str, port: int) -> asyncssh.SSHKey:
+    async with asyncio.timeout(_TIMEOUT):
+        key = await asyncssh.get_server_host_key(host, port, config=None)
+    if key is None:
         raise ConnectionError("it shows no key")
-    return found
+    return key

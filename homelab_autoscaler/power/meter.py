@@ -1,4 +1,4 @@
-"""What a device's meter showed, as it travels from a Job to the manager: at the end of the Job's one line."""
+"""Meter readings, which a Job passes to the operator as a suffix of its termination message."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import math
 import re
 from typing import Final, NamedTuple
 
-_TAIL: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
-_LARGEST: Final = 1e11
+_SUFFIX: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
+_MAX_PLAUSIBLE_VALUE: Final = 1e11
 
 
 def parse_number(value: object) -> float | None:
@@ -19,25 +19,29 @@ def parse_number(value: object) -> float | None:
     return number if math.isfinite(number) else None
 
 
-class Reading(NamedTuple):
-    """One look at a meter; None is what it does not show.
+class MeterReading(NamedTuple):
+    """One reading of a power meter. A value that the meter does not provide is None.
 
     Attributes:
-        watts: what the machine draws.
-        watt_hours: the meter's own total, since whenever it began to count.
+        watts: The current power draw.
+        watt_hours: The meter's running total, from an unknown start time.
     """
 
     watts: float | None = None
     watt_hours: float | None = None
 
     @classmethod
-    def of(cls, line: str) -> Reading:
-        """What a Job's last words say."""
-        found = _TAIL.search(line)
-        return cls(*(None if part is None else float(part) for part in found.groups())) if found else cls()
+    def from_message(cls, line: str) -> MeterReading:
+        """Parse the reading at the end of a termination message."""
+        suffix = _SUFFIX.search(line)
+        return cls(*(None if part is None else float(part) for part in suffix.groups())) if suffix else cls()
 
-    def tail(self) -> str:
-        """What to put behind them; "" without a meter. What no meter can show is left out."""
-        shown = ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh"))
-        parts = "".join(form.format(abs(value)) for value, form in shown if value is not None and 0 <= value < _LARGEST)
+    def message_suffix(self) -> str:
+        """Return the suffix for the termination message, or "" if there is no plausible value."""
+        formats = ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh"))
+        parts = "".join(
+            form.format(abs(value))
+            for value, form in formats
+            if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE
+        )
         return f" [meter{parts}]" if parts else ""

@@ -1,10 +1,12 @@
-"""Switching a machine by its mains: a relay knows nothing of the system behind it, its meter does.
+"""Powers a machine on and off through a relay, using the relay's meter to tell whether the machine is running.
 
-Guarantees: a machine that may still run is cut only where the slot says `cutRunning`; else every reading of the meter
-in half a minute has to be below `idleBelowWatts`. "Off" takes a relay that says so and a meter that shows nothing more:
-contacts weld. With `idleBelowWatts` "on" takes a machine that draws power: one whose firmware does not start it when
-its power returns stays off behind a relay that is on.
-Source: power drivers, section 1.
+- Unless the slot sets `cutRunning`, power is removed only after all readings for 30 seconds were below
+  `idleBelowWatts`.
+- Power-off is confirmed only if the meter also shows no load, because relay contacts can weld shut.
+- With `idleBelowWatts`, power-on is confirmed only if the machine draws power. Its firmware may not be set to boot when
+  power returns.
+
+See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -13,109 +15,113 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.power.driver import (
     BusyError,
+    CommandRejectedError,
     ConnectError,
-    RefusedError,
-    Says,
+    PowerState,
     SettingError,
-    UnprovenError,
+    UnconfirmedError,
 )
-from homelab_autoscaler.power.switching import IDLE, POLL, Cutting, Switching
+from homelab_autoscaler.power.switching import IDLE_PERIOD, POLL_INTERVAL, ForceOffPolicy, PowerSwitcher
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-PAUSE: Final = 10.0
-"""Seconds without power until a power supply is empty and its machine sees the power return."""
-START: Final = 60.0
-"""Seconds in which a machine that starts begins to draw power."""
-NOTHING: Final = 5.0
-"""Watts that a meter may show behind an open relay, where the slot says no others."""
+POWER_CYCLE_PAUSE: Final = 10.0
+"""Seconds without power in a power cycle, so that the power supply discharges and the machine detects it."""
+POWER_DRAW_TIMEOUT: Final = 60.0
+"""Seconds to wait for a booting machine to draw power."""
+DEFAULT_OFF_WATTS: Final = 5.0
+"""The draw in watts below which an open relay counts as off, if the slot has no `idleBelowWatts`."""
 
 
-class RelaySwitching(Switching):
-    """Switches one machine through one relay."""
+class RelaySwitcher(PowerSwitcher):
+    """Powers one machine on or off through a relay."""
 
-    def look(self, cutting: Cutting) -> Says:
-        """A relay that is off says that the machine is; of one that is on only the meter knows more."""
-        if self._first() is Says.OFF:
-            return Says.OFF
-        watts = self._driver.watts() if cutting.below is not None else None
-        if watts is None or cutting.below is None:
-            return Says.UNKNOWN
-        return Says.ON if watts >= cutting.below else Says.OFF
+    def read_state(self, policy: ForceOffPolicy) -> PowerState:
+        """Return OFF if the relay is off. Otherwise derive the state from the meter, if there is one."""
+        if self._initial_state() is PowerState.OFF:
+            return PowerState.OFF
+        watts = self._driver.watts() if policy.idle_below_watts is not None else None
+        if watts is None or policy.idle_below_watts is None:
+            return PowerState.UNKNOWN
+        return PowerState.ON if watts >= policy.idle_below_watts else PowerState.OFF
 
-    def on(self, cutting: Cutting) -> str:
-        """Switch the relay on; one that is on, with a machine behind it that is off, goes off first."""
-        if self._first() is Says.ON:
-            if cutting.below is None:
-                self.proven = False
+    def power_on(self, policy: ForceOffPolicy) -> str:
+        """Turn the relay on. If it is already on but the machine is off, cycle the power."""
+        if self._initial_state() is PowerState.ON:
+            if policy.idle_below_watts is None:
+                self.confirmed = False
                 return "the relay was on already; whether the machine runs, only its node shows"
-            watts = self._busy(cutting.below)
+            watts = self._draw_unless_idle(policy.idle_below_watts)
             if watts is not None:
                 return f"was on already: it draws {watts:.0f} W"
-            self._switch(self._driver.switch_off, Says.OFF)
-            self._clock.wait(PAUSE)
-        said = self._switch(self._driver.switch_on, Says.ON)
-        if cutting.below is None:
-            self.proven = False
-            return said
-        limit = cutting.below
-        watts, seen = self._meter(lambda reading: reading >= limit, START)
-        if seen:
+            self._switch(self._driver.power_off, PowerState.OFF)
+            self._clock.wait(POWER_CYCLE_PAUSE)
+        message = self._switch(self._driver.power_on, PowerState.ON)
+        if policy.idle_below_watts is None:
+            self.confirmed = False
+            return message
+        limit = policy.idle_below_watts
+        watts, matched = self._wait_for_reading(lambda reading: reading >= limit, POWER_DRAW_TIMEOUT)
+        if matched:
             return f"the relay is on, and the machine draws {watts:.0f} W"
-        raise UnprovenError(
-            f"the relay is on, and the machine draws {_plain(watts)}: let its firmware start it when power returns"
+        raise UnconfirmedError(
+            f"the relay is on, and the machine draws {_describe_draw(watts)}: let its firmware start it when power returns"
         )
 
-    def off(self, cutting: Cutting) -> str:
-        """Switch the relay off once nothing runs behind it, or at once where the slot says so."""
-        if self._first() is Says.OFF:
+    def power_off(self, policy: ForceOffPolicy) -> str:
+        """Turn the relay off once the machine has shut down, or immediately if the slot sets `cutRunning`."""
+        if self._initial_state() is PowerState.OFF:
             return "was off already, as the relay says"
-        if not cutting.running:
-            if cutting.below is None:
+        if not policy.while_running:
+            if policy.idle_below_watts is None:
                 raise SettingError("set idleBelowWatts, so that only a machine that has gone is cut")
-            while (watts := self._busy(cutting.below)) is not None:
-                if self._clock.monotonic() + IDLE >= self._until:
-                    raise RefusedError(
-                        f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is {cutting.below:.0f}"
+            while (watts := self._draw_unless_idle(policy.idle_below_watts)) is not None:
+                if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
+                    raise CommandRejectedError(
+                        f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is {policy.idle_below_watts:.0f}"
                     )
-                self._clock.wait(POLL)
-        said = self._switch(self._driver.switch_off, Says.OFF)
-        limit = cutting.below or NOTHING
-        watts, seen = self._meter(lambda reading: reading < limit, self._until - self._clock.monotonic())
-        if seen or watts is None:
-            return said
-        raise UnprovenError(f"the relay says off, and its meter still shows {watts:.0f} W: look at the plug")
+                self._clock.wait(POLL_INTERVAL)
+        message = self._switch(self._driver.power_off, PowerState.OFF)
+        limit = policy.idle_below_watts or DEFAULT_OFF_WATTS
+        watts, matched = self._wait_for_reading(
+            lambda reading: reading < limit, self._deadline - self._clock.monotonic()
+        )
+        if matched or watts is None:
+            return message
+        raise UnconfirmedError(f"the relay says off, and its meter still shows {watts:.0f} W: look at the plug")
 
-    def _switch(self, command: Callable[[], None], wanted: Says) -> str:
-        return self._tell(command, wanted) or self._await(wanted, Cutting())
+    def _switch(self, command: Callable[[], None], target: PowerState) -> str:
+        return self._send_command(command, target) or self._wait_for_state(target, ForceOffPolicy())
 
-    def _busy(self, below: float) -> float | None:
-        """The first reading that shows a machine at work; None if there was none for half a minute."""
+    def _draw_unless_idle(self, threshold: float) -> float | None:
+        """Return the first reading at or above the threshold, or None after 30 seconds of lower readings."""
         low_since: float | None = None
         while True:
             now = self._clock.monotonic()
             try:
                 watts = self._driver.watts()
             except (ConnectError, BusyError):
-                if now >= self._until:
+                if now >= self._deadline:
                     raise
-                low_since = None  # nobody knows what it drew meanwhile
+                low_since = None  # The draw during the gap is unknown, so start again.
             else:
                 if watts is None:
                     raise SettingError("the plug has no meter that idleBelowWatts could mean: leave that out")
-                if watts >= below:
+                if watts >= threshold:
                     return watts
                 low_since = now if low_since is None else low_since
-                if now - low_since >= IDLE:
+                if now - low_since >= IDLE_PERIOD:
                     return None
-                if now >= self._until:
-                    raise RefusedError(f"not cut: the meter was not low for {IDLE:.0f} s yet: raise timeoutSeconds")
-            self._clock.wait(POLL)
+                if now >= self._deadline:
+                    raise CommandRejectedError(
+                        f"not cut: the meter was not low for {IDLE_PERIOD:.0f} s yet: raise timeoutSeconds"
+                    )
+            self._clock.wait(POLL_INTERVAL)
 
-    def _meter(self, fits: Callable[[float], bool], seconds: float) -> tuple[float | None, bool]:
-        """Read until it fits: the last reading (None without a meter), and whether it does."""
-        until = min(self._until, self._clock.monotonic() + seconds)
+    def _wait_for_reading(self, matches: Callable[[float], bool], seconds: float) -> tuple[float | None, bool]:
+        """Poll until a reading matches. Return the last reading (None without a meter) and whether it matched."""
+        deadline = min(self._deadline, self._clock.monotonic() + seconds)
         watts: float | None = None
         while True:
             try:
@@ -123,12 +129,12 @@ class RelaySwitching(Switching):
             except (ConnectError, BusyError):
                 pass
             else:
-                if watts is None or fits(watts):
+                if watts is None or matches(watts):
                     return watts, watts is not None
-            if self._clock.monotonic() >= until:
+            if self._clock.monotonic() >= deadline:
                 return watts, False
             self._pause()
 
 
-def _plain(watts: float | None) -> str:
+def _describe_draw(watts: float | None) -> str:
     return "nothing that its meter would show" if watts is None else f"only {watts:.0f} W"

@@ -1,7 +1,7 @@
-"""The process of a Job that switches a machine with drivers: `homelab-autoscaler power run`.
+"""The entry point of a power Job: `homelab-autoscaler power run`.
 
-It ends with a code of `driver.Exit` and one line for people, which becomes the container's termination message.
-Non-guarantee: killed at any instant it says nothing; then the machine may have been told.
+The process exits with an `ExitCode` and writes one line as the container's termination message. If it is killed, it
+reports nothing, and a command may have been sent.
 """
 
 from __future__ import annotations
@@ -18,195 +18,220 @@ from typing import TYPE_CHECKING, Final
 from pydantic import ValidationError
 
 from homelab_autoscaler.power.driver import (
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
-    Exit,
-    NobodyError,
+    DriverContext,
+    ExitCode,
     PowerError,
-    RefusedError,
-    Says,
+    PowerState,
     SettingError,
     StoppedError,
-    Tools,
-    UnprovenError,
+    UnconfirmedError,
+    UnreachableError,
 )
 from homelab_autoscaler.power.drivers import driver_class
-from homelab_autoscaler.power.meter import Reading
-from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Way
+from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import RedactedStream
-from homelab_autoscaler.power.relay import RelaySwitching
-from homelab_autoscaler.power.switching import Cutting, Switching
+from homelab_autoscaler.power.relay import RelaySwitcher
+from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_RELEASED, ENV_REQUEST, ENV_SECRETS, Action, PowerRequest
+from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from homelab_autoscaler.power.driver import Driver
-    from homelab_autoscaler.power.order import Step
+    from homelab_autoscaler.power.request import DriverStep
 
-_LAST_WORDS: Final = 10.0
-"""Seconds before the Job's own end at which this process has said how it went."""
-_STEP: Final = 60.0
-"""Seconds that a step of a sequence leaves to each step after it: a relay watches its meter for half of them."""
-_METERING: Final = 45.0
-"""Seconds that have to be left for a look at the meter: one that hangs must not spoil a proven end."""
-_LONGEST: Final = 400
-_WORDS: Final = {
-    Exit.DONE: "done",
-    Exit.SETTING: "setting",
-    Exit.CREDENTIALS: "credentials",
-    Exit.CONNECTION: "connection",
-    Exit.REFUSED: "refused",
-    Exit.UNPROVEN: "not proven",
-    Exit.NOBODY: "nobody there",
+_REPORT_MARGIN: Final = 10.0
+"""Seconds before the Job's timeout by which the drivers must finish, to leave time to report the result."""
+_STEP_RESERVE: Final = 60.0
+"""Seconds reserved for each later step of a sequence. A relay needs half of this to watch its meter."""
+_METER_MARGIN: Final = 45.0
+"""The meter is read only if this many seconds remain, so that a hanging meter cannot fail a confirmed result."""
+_MAX_MESSAGE_LENGTH: Final = 400
+_RESULT_LABELS: Final = {
+    ExitCode.DONE: "done",
+    ExitCode.SETTING: "setting",
+    ExitCode.CREDENTIALS: "credentials",
+    ExitCode.CONNECTION: "connection",
+    ExitCode.REJECTED: "refused",
+    ExitCode.UNCONFIRMED: "not proven",
+    ExitCode.UNREACHABLE: "nobody there",
 }
 
 
 class JobClock:
-    """True time, which ends when the Job is asked to."""
+    """A real-time `DriverClock` whose waits end when the Job is asked to terminate."""
 
     def __init__(self) -> None:
-        self._ending = threading.Event()
+        self._terminating = threading.Event()
 
-    def end(self, *_: object) -> None:
-        """The Job was asked to end."""
-        self._ending.set()
+    def terminate(self, *_: object) -> None:
+        """Handle a termination signal."""
+        self._terminating.set()
 
     def monotonic(self) -> float:
-        """Seconds since some instant."""
+        """Return monotonic time in seconds."""
         return time.monotonic()
 
     def wait(self, seconds: float) -> None:
-        """Let time pass; raises StoppedError when the Job was asked to end."""
-        if self._ending.wait(seconds):
+        """Sleep for `seconds`. Raise `StoppedError` if the Job is asked to terminate."""
+        if self._terminating.wait(seconds):
             raise StoppedError
 
 
-def carry_out(order: PowerOrder, tools: Tools) -> tuple[Exit, str]:
-    """Do what the order says.
+def execute_request(request: PowerRequest, context: DriverContext) -> tuple[ExitCode, str]:
+    """Run the steps of a request in order.
 
     Returns:
-        How it ended, and the line for people.
+        The exit code and a message for the user.
     """
-    until = tools.clock.monotonic() + order.timeout - _LAST_WORDS
+    deadline = context.clock.monotonic() + request.timeout - _REPORT_MARGIN
     text = ""
     try:
-        for number, step in enumerate(order.steps, start=1):
-            later = len(order.steps) - number
-            last = not later
-            left = until - tools.clock.monotonic()
+        for number, step in enumerate(request.steps, start=1):
+            steps_left = len(request.steps) - number
+            is_last = not steps_left
+            time_left = deadline - context.clock.monotonic()
             try:
-                text = _step(order.way, step, tools, until - later * min(_STEP, left / (later + 1)))
-            except (UnprovenError, NobodyError) as error:
-                if last:
+                text = _run_step(
+                    request.action,
+                    step,
+                    context,
+                    deadline - steps_left * min(_STEP_RESERVE, time_left / (steps_left + 1)),
+                )
+            except (UnconfirmedError, UnreachableError) as error:
+                if is_last:
                     raise
                 text = str(error)
-            if not last:
-                tools.clock.wait(step.then_wait)
+            if not is_last:
+                context.clock.wait(step.then_wait)
     except StoppedError:
-        if tools.sent:
-            return Exit.UNPROVEN, "stopped after a command was sent: nobody looked what became of it"
-        return Exit.REFUSED, "stopped before a command was sent: the machine is wanted otherwise"
+        if context.command_sent:
+            return ExitCode.UNCONFIRMED, "stopped after a command was sent: nobody looked what became of it"
+        return ExitCode.REJECTED, "stopped before a command was sent: the machine is wanted otherwise"
     except PowerError as error:
-        # What an earlier step may have done to the machine is not undone by how a later one ends.
-        return (Exit.UNPROVEN if tools.sent else error.code), str(error)
-    return Exit.DONE, text
+        # An earlier step may have changed the power state, whatever the error of this step is.
+        return (ExitCode.UNCONFIRMED if context.command_sent else error.code), str(error)
+    return ExitCode.DONE, text
 
 
-def _step(way: Way, step: Step, tools: Tools, until: float) -> str:
-    kind = driver_class(step.driver)
+def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline: float) -> str:
+    driver_type = driver_class(step.driver)
     try:
-        settings = kind.model.model_validate(step.settings)
+        settings = driver_type.model.model_validate(step.settings)
     except ValidationError as error:
         first = error.errors()[0]
-        where = ".".join(str(part) for part in first["loc"])
-        raise SettingError(f"{step.driver}.{where}: {first['msg']}") from error
+        field_path = ".".join(str(part) for part in first["loc"])
+        raise SettingError(f"{step.driver}.{field_path}: {first['msg']}") from error
     driver: Driver | None = None
     try:
-        driver = kind(settings, tools)
-        switching = (RelaySwitching if kind.relay else Switching)(driver, until)
-        cutting = Cutting(
-            after=getattr(settings, "hard_after_seconds", None),
-            unasked=getattr(settings, "hard_if_no_soft", False),
-            below=getattr(settings, "idle_below_watts", None),
-            running=getattr(settings, "cut_running", False),
+        driver = driver_type(settings, context)
+        switcher = (RelaySwitcher if driver_type.is_relay else PowerSwitcher)(driver, deadline)
+        policy = ForceOffPolicy(
+            after_seconds=getattr(settings, "hard_after_seconds", None),
+            if_unsupported=getattr(settings, "hard_if_no_soft", False),
+            idle_below_watts=getattr(settings, "idle_below_watts", None),
+            while_running=getattr(settings, "cut_running", False),
         )
-        tools.shown, text = _switch(way, driver, switching, cutting)
-        if tools.clock.monotonic() + _METERING < until:
-            with suppress(Exception):  # the machine is switched, whatever is wrong with a meter
-                tools.meter = Reading(driver.watts() if way is Way.ASK else None, driver.watt_hours())
-    except (SettingError, CredentialsError, ConnectError, RefusedError, UnprovenError, NobodyError) as error:
+        context.reported_state, text = _perform_action(action, driver, switcher, policy)
+        if context.clock.monotonic() + _METER_MARGIN < deadline:
+            with suppress(Exception):  # A meter failure must not fail a successful operation.
+                context.meter = MeterReading(driver.watts() if action is Action.QUERY else None, driver.watt_hours())
+    except (
+        SettingError,
+        CredentialsError,
+        ConnectError,
+        CommandRejectedError,
+        UnconfirmedError,
+        UnreachableError,
+    ) as error:
         raise type(error)(f"{step.driver}: {error}") from error
     finally:
         if driver is not None:
-            with suppress(Exception):  # the machine is as it is, whether the device heard a good-bye or not
+            with suppress(Exception):  # A failed logout does not change the result.
                 driver.close()
     return f"{step.driver}: {text}"
 
 
-def _switch(way: Way, driver: Driver, switching: Switching, cutting: Cutting) -> tuple[Says, str]:
-    """What the device showed in the end, and the words for it."""
-    if way is Way.ASK:
-        says = switching.look(cutting)
-        return says, driver.answer(says)
-    text = switching.on(cutting) if way is Way.ON else switching.off(cutting)
-    return Says(way.value) if switching.proven else Says.UNKNOWN, text
+def _perform_action(
+    action: Action, driver: Driver, switcher: PowerSwitcher, policy: ForceOffPolicy
+) -> tuple[PowerState, str]:
+    """Perform the action. Return the confirmed power state and a message for the user."""
+    if action is Action.QUERY:
+        state = switcher.read_state(policy)
+        return state, driver.describe_state(state)
+    text = switcher.power_on(policy) if action is Action.ON else switcher.power_off(policy)
+    return PowerState(action.value) if switcher.confirmed else PowerState.UNKNOWN, text
 
 
-def last_words(code: Exit, text: str, tools: Tools) -> str:
-    """One printable line, bounded. It begins with what is known: of an end that was shown, whether it is on or off."""
-    shown = tools.shown.value if code is Exit.DONE and tools.shown in {Says.ON, Says.OFF} else _WORDS[code]
-    text = tools.redactor.excerpt(text, _LONGEST)
-    line, tail = "".join(letter if letter.isprintable() else " " for letter in f"{shown}: {text}"), tools.meter.tail()
-    return line[: _LONGEST - len(tail)] + tail
+def termination_message(code: ExitCode, text: str, context: DriverContext) -> str:
+    """Return one redacted, printable line of limited length. It starts with the confirmed state or the result."""
+    label = (
+        context.reported_state.value
+        if code is ExitCode.DONE and context.reported_state in {PowerState.ON, PowerState.OFF}
+        else _RESULT_LABELS[code]
+    )
+    text = context.redactor.excerpt(text, _MAX_MESSAGE_LENGTH)
+    line, suffix = (
+        "".join(character if character.isprintable() else " " for character in f"{label}: {text}"),
+        context.meter.message_suffix(),
+    )
+    return line[: _MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 
 
-def main(environment: Mapping[str, str], *, asks: bool = False) -> int:
-    """Run the order of this Job's environment; returns the exit code.
+def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
+    """Run the request in the Job's environment and return the exit code.
 
     Args:
-        environment: of the process.
-        asks: it may ask, and switch nothing; then no release is needed.
+        environment: The process's environment variables.
+        query_only: Allow only a query of the power state. This needs no unsuspend token.
     """
     clock = JobClock()
-    signal.signal(signal.SIGTERM, clock.end)
-    signal.signal(signal.SIGINT, clock.end)
-    message = environment.get(ENV_MESSAGE, "")
+    signal.signal(signal.SIGTERM, clock.terminate)
+    signal.signal(signal.SIGINT, clock.terminate)
+    message_path = environment.get(ENV_MESSAGE, "")
     secrets = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
-    tools = Tools(secrets, clock, environment.get("JOB_NAME", ""))
-    # Not restored: libraries also log and print tracebacks from other threads and while the interpreter exits.
-    sys.stdout, sys.stderr = (RedactedStream(stream, tools.redactor) for stream in (sys.stdout, sys.stderr))
-    if not asks and not environment.get(ENV_RELEASED):
+    context = DriverContext(secrets, clock, environment.get("JOB_NAME", ""))
+    # The streams are not restored, because libraries also write from other threads and during interpreter exit.
+    sys.stdout, sys.stderr = (RedactedStream(stream, context.redactor) for stream in (sys.stdout, sys.stderr))
+    if not query_only and not environment.get(ENV_RELEASED):
         text = "this Job was not released by the manager: nothing was sent; claims switch machines"
-        return _say(Exit.SETTING, text, message, tools)
+        return _report(ExitCode.SETTING, text, message_path, context)
     try:
-        order = PowerOrder.read(environment.get(ENV_ORDER, ""))
+        request = PowerRequest.from_json(environment.get(ENV_REQUEST, ""))
     except ValueError as error:
-        return _say(Exit.SETTING, str(error), message, tools)
-    if asks and order.way is not Way.ASK:
-        return _say(Exit.SETTING, "this Job may only ask: nothing was sent", message, tools)
-    watchdog = threading.Timer(order.timeout - _LAST_WORDS / 2, _give_up, (tools, message))
+        return _report(ExitCode.SETTING, str(error), message_path, context)
+    if query_only and request.action is not Action.QUERY:
+        return _report(ExitCode.SETTING, "this Job may only ask: nothing was sent", message_path, context)
+    watchdog = threading.Timer(request.timeout - _REPORT_MARGIN / 2, _exit_on_timeout, (context, message_path))
     watchdog.daemon = True
     watchdog.start()
     try:
-        code, text = carry_out(order, tools)
-    except Exception as error:  # noqa: BLE001 - whatever a library raises: the Job has to say whether it sent anything
-        code = Exit.UNPROVEN if tools.sent else Exit.SETTING
+        code, text = execute_request(request, context)
+    except Exception as error:  # noqa: BLE001 - the Job must always report whether it sent a command
+        code = ExitCode.UNCONFIRMED if context.command_sent else ExitCode.SETTING
         text = f"the driver failed: {type(error).__name__}"
     watchdog.cancel()
-    return _say(code, text, message, tools)
+    return _report(code, text, message_path, context)
 
 
-def _give_up(tools: Tools, message: str) -> None:
-    """A library hangs: say so before the Job's end takes the process away without a word."""
-    what = "the device hangs after a command was sent" if tools.sent else "the device hangs; no command was sent"
-    os._exit(_say(Exit.UNPROVEN if tools.sent else Exit.CONNECTION, what, message, tools))
+def _exit_on_timeout(context: DriverContext, message_path: str) -> None:
+    """Report that a driver hangs and exit, before the Job's timeout kills the process without a message."""
+    text = (
+        "the device hangs after a command was sent" if context.command_sent else "the device hangs; no command was sent"
+    )
+    os._exit(
+        _report(ExitCode.UNCONFIRMED if context.command_sent else ExitCode.CONNECTION, text, message_path, context)
+    )
 
 
-def _say(code: Exit, text: str, message: str, tools: Tools) -> int:
-    """Its last words, as the termination message and in the log."""
-    plain = last_words(code, text, tools)
-    sys.stdout.write(f"{plain}\n")
+def _report(code: ExitCode, text: str, message_path: str, context: DriverContext) -> int:
+    """Write the result to the log and to the termination message file. Return the exit code."""
+    line = termination_message(code, text, context)
+    sys.stdout.write(f"{line}\n")
     sys.stdout.flush()
-    if message:
-        Path(message).write_text(plain, encoding="utf-8")
+    if message_path:
+        Path(message_path).write_text(line, encoding="utf-8")
     return int(code)

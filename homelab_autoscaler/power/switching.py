@@ -1,9 +1,9 @@
-"""Switching a machine through a device: ask, tell, look until it is so, and say what proves it.
+"""The procedure that all drivers share: read the state, send the command, and poll until it takes effect.
 
-Guarantees: no command leaves after the Job was asked to end. A machine is cut only where the slot says so, and only if
-its device still says "on" that long after it took the request to go. "Done" means that the device, or the machine's own
-silence after an accepted command, showed it in this Job; where nothing can show it, the words say so.
-Source: power drivers, sections 1 and 2.
+No command is sent after the Job was asked to terminate. Power-off is forced only if the slot allows it and the device
+still reports "on" after the grace period. Success means that this Job observed the new state, or that the machine
+stopped responding after it accepted a shutdown. If the device cannot report the state, the message states that. See
+docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.power.driver import (
     BusyError,
+    CommandFailedError,
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
-    FailedError,
-    NobodyError,
     NotSupportedError,
-    RefusedError,
-    Says,
-    UnprovenError,
+    PowerState,
+    UnconfirmedError,
+    UnreachableError,
 )
 
 if TYPE_CHECKING:
@@ -28,183 +28,199 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.power.driver import Driver
 
-POLL: Final = 3.0
-"""Most seconds between two questions to a device; the first ones follow faster."""
-_FIRST_POLL: Final = 0.5
-PATIENCE: Final = 30.0
-"""Seconds in which a device that does not answer, or is busy, is asked again before the first command."""
-BUSY: Final = 60.0
-"""Seconds in which a device may refuse a command because it still does the last one."""
-QUIET: Final = 10.0
-"""Seconds of silence that count as off, once the machine took the command."""
-IDLE: Final = 30.0
-"""Seconds in which every reading of a meter has to be low before a relay cuts."""
+POLL_INTERVAL: Final = 3.0
+"""Maximum number of seconds between two polls. The first polls are faster."""
+_FIRST_POLL_INTERVAL: Final = 0.5
+INITIAL_READ_TIMEOUT: Final = 30.0
+"""Seconds for which the initial read is retried if the device is unreachable or busy."""
+COMMAND_RETRY_TIMEOUT: Final = 60.0
+"""Seconds for which a command is retried if the device is unreachable or busy."""
+NO_RESPONSE_PERIOD: Final = 10.0
+"""Seconds without a response after which a machine that accepted a shutdown counts as off."""
+IDLE_PERIOD: Final = 30.0
+"""Seconds for which every meter reading must be low before a relay removes power."""
 
 
 @dataclass(frozen=True, slots=True)
-class Cutting:
-    """When a machine may lose its power while it runs.
+class ForceOffPolicy:
+    """The conditions under which power may be removed without a completed shutdown.
 
     Attributes:
-        after: seconds after the accepted request to go; None for never.
-        unasked: whether a device that cannot ask the system may cut at once.
-        below: watts under which the machine behind a relay has gone; None where nothing is said of it.
-        running: whether a relay may cut whatever the machine draws.
+        after_seconds: Grace period after the shutdown request was accepted. None never forces power off.
+        if_unsupported: Force power off at once if the device cannot request a graceful shutdown.
+        idle_below_watts: The draw below which a machine behind a relay counts as off, or None.
+        while_running: Whether a relay may remove power regardless of the draw.
     """
 
-    after: float | None = None
-    unasked: bool = False
-    below: float | None = None
-    running: bool = False
+    after_seconds: float | None = None
+    if_unsupported: bool = False
+    idle_below_watts: float | None = None
+    while_running: bool = False
 
 
-class Switching:
-    """Switches one machine through one device.
+class PowerSwitcher:
+    """Powers one machine on or off through one device.
 
     Args:
-        driver: of the device.
-        until: the clock's instant at which an answer has to be there.
+        driver: The device's driver.
+        deadline: The monotonic time by which there must be a result.
     """
 
-    def __init__(self, driver: Driver, until: float) -> None:
+    def __init__(self, driver: Driver, deadline: float) -> None:
         self._driver = driver
-        self._clock = driver.tools.clock
-        self._until = until
-        self._poll = _FIRST_POLL
-        self.proven = True
-        """Whether an end that is "done" was shown, and not merely asked for."""
+        self._clock = driver.context.clock
+        self._deadline = deadline
+        self._poll_interval = _FIRST_POLL_INTERVAL
+        self.confirmed = True
+        """False if a command was accepted but the device could not confirm its effect."""
 
-    def look(self, cutting: Cutting) -> Says:
-        """What the device says of the machine; one that does not answer is asked for a while. Nothing is sent.
+    def read_state(self, policy: ForceOffPolicy) -> PowerState:
+        """Return the power state without sending a command. Retry for a while if the device does not respond.
 
         Raises:
-            PowerError: it could not be asked.
-            StoppedError: the Job was asked to end.
+            PowerError: The state could not be read.
+            StoppedError: The Job was asked to terminate.
         """
-        del cutting
-        return self._first()
+        del policy
+        return self._initial_state()
 
-    def on(self, cutting: Cutting) -> str:  # noqa: ARG002 - a relay may have to cut first
-        """Switch it on.
+    def power_on(self, policy: ForceOffPolicy) -> str:  # noqa: ARG002 - the relay subclass uses the policy
+        """Power the machine on.
 
         Args:
-            cutting: when it may lose its power.
+            policy: When power may be removed. Only relays use it.
 
         Returns:
-            What shows that it is on, for people.
+            A message for the user that describes the result.
 
         Raises:
-            PowerError: it is not, or nothing shows it.
-            StoppedError: the Job was asked to end.
+            PowerError: The machine did not power on, or this could not be confirmed.
+            StoppedError: The Job was asked to terminate.
         """
-        if self._first() is Says.ON:
+        if self._initial_state() is PowerState.ON:
             return "was on already, as its device says"
-        return self._tell(self._driver.switch_on, Says.ON) or self._await(Says.ON, Cutting())
+        return self._send_command(self._driver.power_on, PowerState.ON) or self._wait_for_state(
+            PowerState.ON, ForceOffPolicy()
+        )
 
-    def off(self, cutting: Cutting) -> str:
-        """Switch it off; as `on`."""
-        first = self._first()
-        if first is Says.OFF:
+    def power_off(self, policy: ForceOffPolicy) -> str:
+        """Power the machine off. The result and the errors are the same as for powering on."""
+        initial = self._initial_state()
+        if initial is PowerState.OFF:
             return "was off already, as its device says"
-        if first is Says.SILENT:
-            raise NobodyError(
-                f"nobody answered for {PATIENCE:.0f} s: the machine may be off or cut off from the network; a device "
+        if initial is PowerState.NO_RESPONSE:
+            raise UnreachableError(
+                f"nobody answered for {INITIAL_READ_TIMEOUT:.0f} s: the machine may be off or cut off from the network; a device "
                 "that knows its power (a BMC, a plug) could tell"
             )
         try:
-            said = self._tell(self._driver.switch_off, Says.OFF)
+            message = self._send_command(self._driver.power_off, PowerState.OFF)
         except NotSupportedError:
-            if not cutting.unasked:
+            if not policy.if_unsupported:
                 raise
-            said = self._tell(self._driver.cut, Says.OFF)
-        return said or self._await(Says.OFF, cutting)
+            message = self._send_command(self._driver.force_off, PowerState.OFF)
+        return message or self._wait_for_state(PowerState.OFF, policy)
 
     def _pause(self) -> None:
-        self._clock.wait(self._poll)
-        self._poll = min(POLL, self._poll * 2)
+        self._clock.wait(self._poll_interval)
+        self._poll_interval = min(POLL_INTERVAL, self._poll_interval * 2)
 
-    def _first(self) -> Says:
-        """What is known before anything is said; a device that does not answer is asked for a while."""
-        until = min(self._until, self._clock.monotonic() + PATIENCE)
+    def _initial_state(self) -> PowerState:
+        """Read the state before any command is sent. Retry for a while if the device does not respond."""
+        deadline = min(self._deadline, self._clock.monotonic() + INITIAL_READ_TIMEOUT)
         while True:
             try:
-                says = self._driver.read()
+                state = self._driver.read()
             except (ConnectError, BusyError):
-                if self._clock.monotonic() >= until:
+                if self._clock.monotonic() >= deadline:
                     raise
             else:
-                if says is not Says.SILENT or self._clock.monotonic() >= until:
-                    return says
+                if state is not PowerState.NO_RESPONSE or self._clock.monotonic() >= deadline:
+                    return state
             self._pause()
 
-    def _tell(self, command: Callable[[], None], wanted: Says) -> str:
-        """Give the command; the words if it is so already, or if nothing will ever show it."""
-        until = min(self._until, self._clock.monotonic() + BUSY)
+    def _send_command(self, command: Callable[[], None], target: PowerState) -> str:
+        """Send a command, with retries. Return a message if the machine is already in the target state, or ""."""
+        deadline = min(self._deadline, self._clock.monotonic() + COMMAND_RETRY_TIMEOUT)
         while True:
             try:
-                with self._driver.tools.command():
+                with self._driver.context.sending_command():
                     command()
                 break
             except NotSupportedError:
                 raise
-            except RefusedError as error:
-                # Many refuse what is so already. Only a fresh answer of the device itself says that it is.
-                if self._now() is wanted:
-                    return f"is {wanted} already, as its device says"
-                if not isinstance(error, BusyError) or self._clock.monotonic() >= until:
+            except CommandRejectedError as error:
+                # Many devices reject a command for the current state. Read the state again to find out.
+                if self._try_read() is target:
+                    return f"is {target} already, as its device says"
+                if not isinstance(error, BusyError) or self._clock.monotonic() >= deadline:
                     raise
             except ConnectError:
-                if self._clock.monotonic() >= until:
+                if self._clock.monotonic() >= deadline:
                     raise
-            except FailedError:
+            except CommandFailedError:
                 raise
-            except UnprovenError:
-                break  # no answer, but perhaps the command arrived: the machine shows it
+            except UnconfirmedError:
+                break  # The command may have arrived without a response. Polling will show its effect.
             self._pause()
         return ""
 
-    def _await(self, wanted: Says, cutting: Cutting) -> str:
-        """Look until it is so; a machine that does not go is cut where the slot says so."""
-        told = self._clock.monotonic()
-        self._poll = _FIRST_POLL
-        silent_since: float | None = None
-        cut = False
+    def _wait_for_state(self, target: PowerState, policy: ForceOffPolicy) -> str:
+        """Poll until the machine reaches the target state. Force power off if the policy allows it."""
+        sent_at = self._clock.monotonic()
+        self._poll_interval = _FIRST_POLL_INTERVAL
+        no_response_since: float | None = None
+        forced = False
         while True:
             try:
-                says = self._now()
-            except FailedError:
-                says = self._now()
-                if says is not wanted and (cut or cutting.after is None):
+                state = self._try_read()
+            except CommandFailedError:
+                state = self._try_read()
+                if state is not target and (forced or policy.after_seconds is None):
                     raise
             now = self._clock.monotonic()
-            if says is wanted:
-                return f"{'was cut' if cut else f'went {wanted}'}, as its device says, after {now - told:.0f} s"
-            if says is Says.UNKNOWN:
-                self.proven = False
-                return f"was told to go {wanted}; {self._driver.unseen()}"
-            silent_since = None if says is not Says.SILENT else now if silent_since is None else silent_since
-            quiet = silent_since is not None and now - silent_since >= QUIET
-            if wanted is Says.OFF and self._driver.silence_proves and quiet:
-                return f"took the command and fell silent after {now - told - QUIET:.0f} s"
-            if says is Says.ON and not cut and cutting.after is not None and now - told >= cutting.after:
-                with self._driver.tools.command():
-                    self._driver.cut()
-                cut = True
-            if now >= self._until:
-                raise UnprovenError(self._unproven(wanted, says, now - told, cut=cut))
+            if state is target:
+                return f"{'was cut' if forced else f'went {target}'}, as its device says, after {now - sent_at:.0f} s"
+            if state is PowerState.UNKNOWN:
+                self.confirmed = False
+                return f"was told to go {target}; {self._driver.explain_unknown_state()}"
+            no_response_since = (
+                None if state is not PowerState.NO_RESPONSE else now if no_response_since is None else no_response_since
+            )
+            stopped_responding = no_response_since is not None and now - no_response_since >= NO_RESPONSE_PERIOD
+            if target is PowerState.OFF and self._driver.no_response_means_off and stopped_responding:
+                return f"took the command and fell silent after {now - sent_at - NO_RESPONSE_PERIOD:.0f} s"
+            if (
+                state is PowerState.ON
+                and not forced
+                and policy.after_seconds is not None
+                and now - sent_at >= policy.after_seconds
+            ):
+                with self._driver.context.sending_command():
+                    self._driver.force_off()
+                forced = True
+            if now >= self._deadline:
+                raise UnconfirmedError(self._timeout_message(target, state, now - sent_at, forced=forced))
             self._pause()
 
-    def _unproven(self, wanted: Says, says: Says | None, seconds: float, *, cut: bool) -> str:
-        what = "was cut" if cut else f"took the command to go {wanted}"
-        seen = f"its device still says {says}" if says in {Says.ON, Says.OFF} else "its device answers no more"
-        return f"the machine {what}, and {seen} after {seconds:.0f} s: look at the machine, or raise timeoutSeconds"
+    def _timeout_message(self, target: PowerState, state: PowerState | None, seconds: float, *, forced: bool) -> str:
+        action = "was cut" if forced else f"took the command to go {target}"
+        observed = (
+            f"its device still says {state}"
+            if state in {PowerState.ON, PowerState.OFF}
+            else "its device answers no more"
+        )
+        return (
+            f"the machine {action}, and {observed} after {seconds:.0f} s: look at the machine, or raise timeoutSeconds"
+        )
 
-    def _now(self) -> Says | None:
-        """What the device says; None while it does not answer, which many do not while they switch.
+    def _try_read(self) -> PowerState | None:
+        """Return the current state, or None if it cannot be read, which is common during a power change.
 
-        Credentials that were good a moment ago are refused by devices that start anew and by systems that go.
+        Credential errors are ignored too. A restarting device or a system that is shutting down may reject valid
+        credentials.
         """
         try:
             return self._driver.read()
-        except (ConnectError, RefusedError, CredentialsError):
+        except (ConnectError, CommandRejectedError, CredentialsError):
             return None

@@ -1,7 +1,7 @@
-"""The label by which the Service finds the one pod that serves.
+"""The pod label that lets the gRPC Service select the leader.
 
-Only the leader listens. Its pod carries `infra.homecluster.dev/leader=true`; a pod that led before may still carry it
-(a crash removes no label), so a new leader takes it from the others, and a pod takes it from itself when it starts.
+Only the leader listens, and its pod has the label `infra.homecluster.dev/leader=true`. A crash leaves the label behind.
+A new leader therefore removes it from the other pods, and every pod removes its own label at startup.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ import structlog
 
 from homelab_api import names
 from homelab_api.core import Pod
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import ApiError
-from homelab_autoscaler.runtime.patch import MergePatch
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
@@ -25,58 +25,59 @@ _CONTAINER = "manager"
 
 
 class LeaderLabel:
-    """Sets and clears the label on the manager's own pod. Outside a pod it does nothing.
+    """Sets and clears the leader label on the operator's own pod. Does nothing outside a pod.
 
-    A failure is logged and not raised: without the label the Service has no endpoint, which a person sees; ending
-    the manager for it would help nobody.
+    Failures are only logged. They show up as a Service without endpoints, and exiting would not fix them.
 
     Args:
-        client: for Pods of the manager's namespace.
-        name: of the own pod; "" outside a pod.
-        namespace: of the own pod.
+        client: Patches pods in the operator's namespace.
+        name: Name of this pod, or "" outside a pod.
+        namespace: Namespace of this pod.
     """
 
     def __init__(self, client: Client, name: str, namespace: str) -> None:
         self.image = ""
-        """What this pod runs, as the API server said when the label was written; "" before that."""
+        """This pod's container image, taken from the response to the label patch. "" before the first patch."""
         self._client = client
         self._name = name
         self._namespace = namespace
 
     @classmethod
     def from_environment(cls, client: Client) -> LeaderLabel:
-        """For the pod that POD_NAME and POD_NAMESPACE (set by the Deployment) name."""
+        """Use the pod named by POD_NAME and POD_NAMESPACE, which the Deployment sets."""
         return cls(client, os.environ.get("POD_NAME", ""), os.environ.get("POD_NAMESPACE", ""))
 
     @property
     def pod(self) -> str:
-        """`<namespace>/<name>` of the own pod; "" outside a pod."""
+        """`<namespace>/<name>` of this pod, or "" outside a pod."""
         return f"{self._namespace}/{self._name}" if self._name else ""
 
-    def claim(self) -> None:
-        """Make this pod the only one with the label."""
+    def acquire(self) -> None:
+        """Label this pod and remove the label from all other pods."""
         if not self._name:
             return
         try:
-            self._set(self._name, _TRUE)
+            self._patch_label(self._name, _TRUE)
             others = self._client.list(Pod, self._namespace, label_selector=f"{names.LABEL_LEADER}={_TRUE}")
             for pod in others.items:
                 if pod.name != self._name:
-                    self._set(pod.name, None)
+                    self._patch_label(pod.name, None)
         except ApiError as error:
-            log.exception("the leader's pod could not be labelled: the autoscaler may not reach it", error=str(error))
+            log.exception(
+                "failed to label the leader pod; Cluster Autoscaler may be unable to connect", error=str(error)
+            )
 
     def clear(self) -> None:
-        """Take the label off this pod."""
+        """Remove the label from this pod."""
         if not self._name:
             return
         try:
-            self._set(self._name, None)
+            self._patch_label(self._name, None)
         except ApiError as error:
-            log.warning("the pod's leader label could not be cleared", error=str(error))
+            log.warning("failed to remove the leader label", error=str(error))
 
-    def _set(self, pod: str, value: str | None) -> None:
+    def _patch_label(self, pod: str, value: str | None) -> None:
         body = {"metadata": {"labels": {names.LABEL_LEADER: value}}}
-        known = self._client.patch(Pod, pod, self._namespace, MergePatch(body))
+        patched = self._client.patch(Pod, pod, self._namespace, MergePatch(body))
         if pod == self._name:
-            self.image = next((entry.image for entry in known.spec.containers if entry.name == _CONTAINER), "")
+            self.image = next((entry.image for entry in patched.spec.containers if entry.name == _CONTAINER), "")

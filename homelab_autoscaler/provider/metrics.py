@@ -1,4 +1,4 @@
-"""Metrics of the provider: its calls, and how long its certificates are good for."""
+"""Prometheus metrics for provider calls, TLS connections and certificate expiry."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _BUCKETS = (0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0)
 
 
 class ProviderMetrics:
-    """The provider's metrics, in the given registry or one of their own."""
+    """The provider's metrics. Without a registry, they are registered in a private one."""
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         registry = registry if registry is not None else CollectorRegistry()
@@ -24,7 +24,7 @@ class ProviderMetrics:
             ("method", "code"),
             registry=registry,
         )
-        self._seconds = Histogram(
+        self._durations = Histogram(
             "homelab_autoscaler_provider_call_seconds",
             "Time to answer a call, without the wire",
             ("method",),
@@ -37,22 +37,22 @@ class ProviderMetrics:
             ("certificate",),
             registry=registry,
         )
-        self._silent = Gauge(
+        self._unused_connections = Gauge(
             "homelab_autoscaler_provider_silent_tls_connections",
             "TLS connections so far that made no call: turned away, given up, or probes",
             registry=registry,
         )
 
-    def called(self, method: str, code: str, seconds: float) -> None:
-        """Count a call."""
+    def observe_call(self, method: str, code: str, seconds: float) -> None:
+        """Record a call's status code and duration."""
         self._calls.labels(method, code).inc()
-        self._seconds.labels(method).observe(seconds)
+        self._durations.labels(method).observe(seconds)
 
-    def certificates(self, expiry: Mapping[str, datetime]) -> None:
-        """Say until when each certificate is valid."""
+    def set_certificate_expiry(self, expiry: Mapping[str, datetime]) -> None:
+        """Set the expiry time of each certificate."""
         for name, until in expiry.items():
             self._expiry.labels(name).set(until.timestamp())
 
     def add_unused_connections(self, count: int) -> None:
         """Count TLS connections that made no call."""
-        self._silent.inc(count)
+        self._unused_connections.inc(count)

@@ -1,7 +1,7 @@
-"""Per-group scaling options, for groups that set any.
+"""Per-group autoscaling options for the NodeGroupGetOptions call.
 
-Source: the contract's section 4.8. An answer replaces every option of the autoscaler, zeros included, so it starts
-from the defaults in the request and is always complete, in the old form of the fields and in the new one.
+The response replaces all of the autoscaler's options, including with zero values. It therefore starts from the defaults
+in the request and sets every field, in both the legacy and the current format. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ if TYPE_CHECKING:
 
 _NANOSECONDS: Final = 1_000_000_000
 
-# The autoscaler's own flag defaults, for a request without defaults.
-_UNNEEDED: Final = timedelta(minutes=10)
-_UNREADY: Final = timedelta(minutes=20)
-_PROVISION: Final = timedelta(minutes=15)
-_THRESHOLD: Final = 0.5
+# Cluster Autoscaler's flag defaults, used when the request contains none.
+_DEFAULT_UNNEEDED_TIME: Final = timedelta(minutes=10)
+_DEFAULT_UNREADY_TIME: Final = timedelta(minutes=20)
+_DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
+_DEFAULT_THRESHOLD: Final = 0.5
 
 
-def overrides(spec: GroupSpec) -> bool:
-    """Whether the group sets any option. If not, the autoscaler's own flags are the answer."""
+def has_autoscaling_options(spec: GroupSpec) -> bool:
+    """Return whether the group sets any option. If not, the autoscaler uses its own flags."""
     return any(
         value is not None
         for value in (
@@ -41,57 +41,71 @@ def overrides(spec: GroupSpec) -> bool:
     )
 
 
-def options(group: Group, defaults: pb.NodeGroupAutoscalingOptions | None) -> pb.NodeGroupAutoscalingOptions:
-    """Every option of the group: its own where set, else the autoscaler's.
+def autoscaling_options(
+    group: Group, defaults: pb.NodeGroupAutoscalingOptions | None
+) -> pb.NodeGroupAutoscalingOptions:
+    """Return all options of the group, using the autoscaler's defaults for those that the group does not set.
 
     Args:
-        group: the group.
-        defaults: from the request; None if it had none, then the autoscaler's documented defaults stand in.
+        group: The group.
+        defaults: The defaults from the request. If None, the autoscaler's documented defaults are used.
     """
     spec = group.spec
-    given = (
+    base = (
         defaults
         if defaults is not None
         else pb.NodeGroupAutoscalingOptions(
-            scaleDownUtilizationThreshold=_THRESHOLD, scaleDownGpuUtilizationThreshold=_THRESHOLD
+            scaleDownUtilizationThreshold=_DEFAULT_THRESHOLD, scaleDownGpuUtilizationThreshold=_DEFAULT_THRESHOLD
         )
     )
-    unneeded = _own_or(
-        spec.scale_down_unneeded_time, given, "scaleDownUnneededDuration", "scaleDownUnneededTime", _UNNEEDED
+    unneeded = _duration_option(
+        spec.scale_down_unneeded_time,
+        base,
+        "scaleDownUnneededDuration",
+        "scaleDownUnneededTime",
+        _DEFAULT_UNNEEDED_TIME,
     )
-    unready = _own_or(spec.scale_down_unready_time, given, "scaleDownUnreadyDuration", "scaleDownUnreadyTime", _UNREADY)
-    provision = _own_or(
-        spec.max_node_provision_time, given, "MaxNodeProvisionDuration", "MaxNodeProvisionTime", _PROVISION
+    unready = _duration_option(
+        spec.scale_down_unready_time, base, "scaleDownUnreadyDuration", "scaleDownUnreadyTime", _DEFAULT_UNREADY_TIME
     )
-    answer = pb.NodeGroupAutoscalingOptions()
-    answer.CopyFrom(given)  # keeps fields that a newer autoscaler sends and expects back
-    answer.scaleDownUtilizationThreshold = _number(
-        spec.scale_down_utilization_threshold, given.scaleDownUtilizationThreshold
+    provision = _duration_option(
+        spec.max_node_provision_time, base, "MaxNodeProvisionDuration", "MaxNodeProvisionTime", _DEFAULT_PROVISION_TIME
     )
-    answer.scaleDownGpuUtilizationThreshold = _number(
-        spec.scale_down_gpu_utilization_threshold, given.scaleDownGpuUtilizationThreshold
+    result = pb.NodeGroupAutoscalingOptions()
+    result.CopyFrom(base)  # Preserves unknown fields that a newer autoscaler expects back.
+    result.scaleDownUtilizationThreshold = _number_option(
+        spec.scale_down_utilization_threshold, base.scaleDownUtilizationThreshold
     )
-    answer.zeroOrMaxNodeScaling = _flag(spec.zero_or_max_node_scaling, given.zeroOrMaxNodeScaling)
-    answer.ignoreDaemonSetsUtilization = _flag(spec.ignore_daemon_sets_utilization, given.ignoreDaemonSetsUtilization)
-    answer.scaleDownUnneededTime.duration = _nanoseconds(unneeded)
-    answer.scaleDownUnreadyTime.duration = _nanoseconds(unready)
-    answer.MaxNodeProvisionTime.duration = _nanoseconds(provision)
-    answer.scaleDownUnneededDuration.FromTimedelta(unneeded)
-    answer.scaleDownUnreadyDuration.FromTimedelta(unready)
-    answer.MaxNodeProvisionDuration.FromTimedelta(provision)
-    return answer
+    result.scaleDownGpuUtilizationThreshold = _number_option(
+        spec.scale_down_gpu_utilization_threshold, base.scaleDownGpuUtilizationThreshold
+    )
+    result.zeroOrMaxNodeScaling = _bool_option(spec.zero_or_max_node_scaling, base.zeroOrMaxNodeScaling)
+    result.ignoreDaemonSetsUtilization = _bool_option(
+        spec.ignore_daemon_sets_utilization, base.ignoreDaemonSetsUtilization
+    )
+    result.scaleDownUnneededTime.duration = _nanoseconds(unneeded)
+    result.scaleDownUnreadyTime.duration = _nanoseconds(unready)
+    result.MaxNodeProvisionTime.duration = _nanoseconds(provision)
+    result.scaleDownUnneededDuration.FromTimedelta(unneeded)
+    result.scaleDownUnreadyDuration.FromTimedelta(unready)
+    result.MaxNodeProvisionDuration.FromTimedelta(provision)
+    return result
 
 
-def _own_or(
-    own: timedelta | None, given: pb.NodeGroupAutoscalingOptions, new: str, old: str, fallback: timedelta
+def _duration_option(
+    override: timedelta | None,
+    defaults: pb.NodeGroupAutoscalingOptions,
+    field_name: str,
+    legacy_field_name: str,
+    fallback: timedelta,
 ) -> timedelta:
-    if own is not None:
-        return own
-    if given.HasField(new):
-        duration: Duration = getattr(given, new)
+    if override is not None:
+        return override
+    if defaults.HasField(field_name):
+        duration: Duration = getattr(defaults, field_name)
         return duration.ToTimedelta()
-    if given.HasField(old):
-        return timedelta(microseconds=getattr(given, old).duration / 1000)
+    if defaults.HasField(legacy_field_name):
+        return timedelta(microseconds=getattr(defaults, legacy_field_name).duration / 1000)
     return fallback
 
 
@@ -99,9 +113,9 @@ def _nanoseconds(value: timedelta) -> int:
     return (value // timedelta(microseconds=1)) * (_NANOSECONDS // 1_000_000)
 
 
-def _number(own: str | None, given: float) -> float:
-    return given if own is None else float(own)
+def _number_option(override: str | None, default: float) -> float:
+    return default if override is None else float(override)
 
 
-def _flag(own: bool | None, given: bool) -> bool:  # noqa: FBT001 - both are values of one option
-    return given if own is None else own
+def _bool_option(override: bool | None, default: bool) -> bool:  # noqa: FBT001 - both are values of one option
+    return default if override is None else override

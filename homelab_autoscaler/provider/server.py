@@ -1,7 +1,7 @@
-"""ProviderServer: the gRPC server as a part of the manager.
+"""Runs the provider's gRPC server as part of the manager.
 
-It serves only while it leads, since its answers come from the caches of the process that acts on claims, and since
-two providers at once would be two opinions on one pool.
+Only the leader serves. Responses must come from the cache of the process that acts on the claims, and two providers
+could give conflicting answers about one pool.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_autoscaler.provider.contact import Contact
-from homelab_autoscaler.provider.feed import Feed
-from homelab_autoscaler.provider.index import PoolIndex
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerHeartbeat
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.metrics import ProviderMetrics
-from homelab_autoscaler.provider.pool import Pool
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
+from homelab_autoscaler.provider.state.index import PoolIndex
+from homelab_autoscaler.provider.state.informers import IndexUpdater
+from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.provider.tls import CLIENT_NAME, HANDSHAKE_TIMEOUT, ConnectionTracker, RotatingCredentials
 from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets
 from homelab_autoscaler.runtime.errors import ApiError
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 DEFAULT_ADDRESS: Final = ":50051"
-_SYNC_PATIENCE: Final = 120.0
+_CACHE_SYNC_TIMEOUT: Final = 120.0
 _STOP_GRACE: Final = 2.0
 MAX_REQUEST_BYTES: Final = 4 * 1024 * 1024
 MAX_CONNECTIONS: Final = 256
@@ -71,25 +71,27 @@ _SERVER_OPTIONS: Final = {
 
 
 class ProviderError(Exception):
-    """The provider cannot serve. The text says why and what to change."""
+    """The provider cannot start. The message gives the cause and the fix."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProviderOptions:
-    """How the provider listens.
+    """Settings of the gRPC server.
 
     Attributes:
-        address: `host:port` or `:port`; port 0 takes a free one.
-        plaintext: serve without TLS and without knowing who calls. For experiments only.
-        service: the Service's name; the certificate Secrets' names begin with it.
-        secrets_namespace: where those Secrets are: the manager's own namespace.
-        hosts: further DNS names and IP addresses under which the provider is dialled.
-        certificate, key, client_authority: PEM files, instead of an own authority; all three or none.
-        clients: names of client certificates that may call. With files and none given: all of the authority.
+        address: `host:port` or `:port`. Port 0 selects a free port.
+        plaintext: Serve without TLS or authentication. For experiments only.
+        service: Name of the Service, and prefix of the certificate Secrets.
+        secrets_namespace: Namespace of those Secrets, which is the operator's own.
+        hosts: Additional DNS names and IP addresses for the server certificate.
+        certificate: PEM file to use instead of the operator's own CA. Requires `key` and `client_ca`.
+        key: PEM file with the certificate's private key.
+        client_ca: PEM file with the CA of client certificates.
+        clients: Certificate names that may call. With PEM files, the default is any certificate from `client_ca`.
         threads: Maximum number of worker threads. They are started on demand.
-        answer_within: seconds for a writing call; the autoscaler waits five by default.
-        certificate_check: seconds between two looks at the certificates.
-        watching: the manager only watches: no machine is switched.
+        call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 by default.
+        certificate_check_interval: Seconds between certificate checks.
+        dry_run: The operator does not power any machine on or off.
     """
 
     address: str = DEFAULT_ADDRESS
@@ -99,16 +101,16 @@ class ProviderOptions:
     hosts: tuple[str, ...] = ()
     certificate: str | None = None
     key: str | None = None
-    client_authority: str | None = None
+    client_ca: str | None = None
     clients: tuple[str, ...] | None = None
     threads: int = 32
-    answer_within: float = 4.0
-    certificate_check: float = 3600.0
-    watching: bool = False
+    call_timeout: float = 4.0
+    certificate_check_interval: float = 3600.0
+    dry_run: bool = False
 
     def __post_init__(self) -> None:
-        """Refuse half a configuration."""
-        files = (self.certificate, self.key, self.client_authority)
+        """Reject incomplete or contradictory TLS settings."""
+        files = (self.certificate, self.key, self.client_ca)
         if any(files) and not all(files):
             raise ProviderError("certificate, key and client authority must be given together, or none of them")
         if any(files) and self.plaintext:
@@ -116,22 +118,22 @@ class ProviderOptions:
 
 
 class ProviderServer:
-    """Serves Cluster Autoscaler from the manager's caches; a Runnable that needs the lead.
+    """A Runnable that serves Cluster Autoscaler from the manager's cache. Requires leadership.
 
-    Make it before the cache starts: it registers its informers at once.
+    Create it before the cache starts, because the constructor registers informers.
 
     Args:
-        client: uncached reads and writes.
-        cache: the manager's.
-        clock: the manager's.
-        settings: the manager's.
-        recorder: for refusals, as events on Groups; None publishes none.
-        namespace: the pool's namespace; None serves all, with group ids `<namespace>/<name>`.
-        options: how to listen.
-        registry: where metrics go.
+        client: Makes uncached reads and writes.
+        cache: The manager's cache.
+        clock: The manager's clock.
+        settings: The operator's settings.
+        recorder: Publishes rejected calls as events on Groups. None disables the events.
+        namespace: The pool's namespace. With None, all are served and group IDs are `<namespace>/<name>`.
+        options: The server's settings.
+        registry: The registry for the provider's metrics.
     """
 
-    def __init__(  # noqa: PLR0917 - collaborators, each of its own type
+    def __init__(  # noqa: PLR0917 - injected dependencies
         self,
         client: Client,
         cache: Cache,
@@ -145,14 +147,14 @@ class ProviderServer:
     ) -> None:
         self.options = options
         self.index = PoolIndex()
-        self.pool = Pool(self.index, clock, settings, namespace, watching=options.watching)
+        self.pool = PoolState(self.index, clock, settings, namespace, dry_run=options.dry_run)
         self.scaler = Scaler(client, self.pool, clock, settings)
-        self.label = LeaderLabel.from_environment(client)
-        self.contact = Contact(clock)
+        self.leader_label = LeaderLabel.from_environment(client)
+        self.heartbeat = AutoscalerHeartbeat(clock)
         self._client = client
         self._clock = clock
         self._recorder = recorder
-        self._feed = Feed(cache, self.index, namespace)
+        self._index_updater = IndexUpdater(cache, self.index, namespace)
         self._metrics = ProviderMetrics(registry)
         self._source = None if options.plaintext else self._certificate_source()
         self._credentials: RotatingCredentials | None = None
@@ -163,23 +165,25 @@ class ProviderServer:
         """The port that the server listens on, or 0 before it has started."""
 
     def expiry(self) -> dict[str, datetime]:
-        """Role and end of each certificate in use; none before the start, and without TLS."""
+        """Return the expiry time of each certificate by role. Empty before startup and without TLS."""
         return self._expiry
 
     def wait_serving(self, timeout: float) -> bool:
-        """Wait until calls are answered; real seconds. For tests and for starting things in order."""
+        """Wait until the server accepts calls. Return False after `timeout` seconds of real time."""
         return self._serving.wait(timeout)
 
     def run(self, stop: StopSignal) -> None:
         """Serve until stopped.
 
         Raises:
-            ProviderError: the address cannot be listened on, or the certificates cannot be used.
+            ProviderError: The cache did not sync, the address cannot be bound, or the certificates are unusable.
         """
-        if not self._feed.wait_for_sync(stop, _SYNC_PATIENCE, self._clock):
+        if not self._index_updater.wait_for_sync(stop, _CACHE_SYNC_TIMEOUT, self._clock):
             if stop.is_set():
                 return
-            raise ProviderError(f"the pool could not be read within {_SYNC_PATIENCE:.0f} s: see the log of the cache")
+            raise ProviderError(
+                f"the pool could not be read within {_CACHE_SYNC_TIMEOUT:.0f} s: see the log of the cache"
+            )
         executor = ThreadPoolExecutor(self.options.threads, thread_name_prefix="provider-call")
         server = grpc.server(
             executor, options=list(_SERVER_OPTIONS.items()), maximum_concurrent_rpcs=MAX_CONCURRENT_CALLS
@@ -188,7 +192,7 @@ class ProviderServer:
         self.port = self._bind(server)
         server.start()
         try:
-            self.label.claim()
+            self.leader_label.acquire()
             for name in (health.OVERALL_HEALTH, SERVICE_NAME):
                 health_service.set(name, health_pb2.HealthCheckResponse.SERVING)
             tls = not self.options.plaintext
@@ -198,7 +202,7 @@ class ProviderServer:
         finally:
             self._serving.clear()
             health_service.enter_graceful_shutdown()
-            self.label.clear()
+            self.leader_label.clear()
             # A handler that is still running delays the stop event beyond the grace period.
             server.stop(_STOP_GRACE).wait(_STOP_GRACE + 1)
             executor.shutdown(wait=False)
@@ -213,12 +217,12 @@ class ProviderServer:
             self.pool,
             self.scaler,
             self._metrics,
-            self._complain,
+            self._publish_warning,
             clock=self._clock,
             connections=self._connections,
-            allowed=clients,
-            answer_within=self.options.answer_within,
-            heard=self.contact.heard,
+            allowed_clients=clients,
+            call_timeout=self.options.call_timeout,
+            on_refresh=self.heartbeat.record_call,
         )
         pb_grpc.add_CloudProviderServicer_to_server(service, server)  # type: ignore[no-untyped-call]  # generated
         health_service = health.HealthServicer()
@@ -250,8 +254,7 @@ class ProviderServer:
         address = self.options.address
         if self._source is None:
             log.warning(
-                "PLAINTEXT: whoever reaches this port can switch machines on and off; use TLS for anything but "
-                "an experiment",
+                "PLAINTEXT: anyone who can reach this port can power machines on and off; use TLS except in experiments",
                 address=address,
             )
             return None
@@ -261,12 +264,12 @@ class ProviderServer:
             raise ProviderError(f"no usable certificate for the autoscaler's port {address}: {error}") from error
         self._credentials = RotatingCredentials(bundle, self._connections)
         self._expiry = bundle.expiry
-        self._metrics.certificates(self._expiry)
+        self._metrics.set_certificate_expiry(self._expiry)
         return self._credentials.for_server()
 
     def _maintain_tls(self, stop: StopSignal) -> None:
         """Report failed connections and renew certificates until stopped."""
-        interval = self.options.certificate_check
+        interval = self.options.certificate_check_interval
         next_renewal = self._clock.monotonic() + interval
         while not self._clock.sleep(min(HANDSHAKE_TIMEOUT, interval), stop):
             if unused := self._connections.pop_unused():
@@ -288,22 +291,22 @@ class ProviderServer:
         try:
             bundle = self._source.load()
         except (CertificateError, ApiError) as error:
-            log.exception("the provider's certificates could not be checked; the present ones stay", error=str(error))
+            log.exception("failed to reload the provider's certificates; keeping the current ones", error=str(error))
             return
         if self._credentials.update(bundle):
             log.info("certificate renewed for new connections")
         self._expiry = bundle.expiry
-        self._metrics.certificates(self._expiry)
+        self._metrics.set_certificate_expiry(self._expiry)
 
     def _certificate_source(self) -> MutualTlsSource:
         options = self.options
-        if options.certificate and options.key and options.client_authority:
-            return MutualTlsFiles(options.certificate, options.key, options.client_authority)
+        if options.certificate and options.key and options.client_ca:
+            return MutualTlsFiles(options.certificate, options.key, options.client_ca)
         namespace = options.secrets_namespace
         return MutualTlsSecrets(
             self._client, self._clock, namespace, options.service, options.hosts, client_name=CLIENT_NAME
         )
 
-    def _complain(self, group: Group, reason: str, text: str) -> None:
+    def _publish_warning(self, group: Group, reason: str, text: str) -> None:
         if self._recorder is not None:
             self._recorder.event(group, "Warning", reason, text)

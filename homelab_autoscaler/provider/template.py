@@ -1,7 +1,7 @@
-"""The node that a machine of a group will be, for scaling from zero.
+"""Template nodes, with which Cluster Autoscaler simulates scaling up from zero, and their GPU labels.
 
-Source: the contract's sections 2 and 5. A template is never missing and never empty: one group without a usable
-template keeps the autoscaler from scaling any group, and an answer without a node ends its process.
+Every group must have a valid template. One unusable template stops the autoscaler from scaling any group, and a
+response without a node crashes it. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ LABEL_ARCH: Final = "kubernetes.io/arch"
 LABEL_HOSTNAME: Final = "kubernetes.io/hostname"
 _DEFAULT_LABELS: Final = {LABEL_OS: "linux", LABEL_ARCH: "amd64"}
 DEFAULT_PODS: Final = "110"
-"""A kubelet's own default. Without an entry for pods, no pod fits the template."""
+"""The kubelet's default. Without a `pods` resource, no pod fits on the template."""
 
 # Two exponent digits, as in the CRDs: Decimal and Cluster Autoscaler both fail on huge exponents.
 _QUANTITY: Final = re.compile(
     r"([+-]?(?:[0-9]+(?:[.][0-9]*)?|[.][0-9]+))(?:([eE][+-]?[0-9]{1,2})|([KMGTPE]i|[numkMGTPE]))?"
 )
-_BINARY: Final = {f"{prefix}i": Decimal(1024) ** power for power, prefix in enumerate("KMGTPE", 1)}
-_DECIMAL: Final = {
+_BINARY_SUFFIXES: Final = {f"{prefix}i": Decimal(1024) ** power for power, prefix in enumerate("KMGTPE", 1)}
+_DECIMAL_SUFFIXES: Final = {
     prefix: Decimal(10) ** power for prefix, power in zip("numkMGTPE", (-9, -6, -3, 3, 6, 9, 12, 15, 18), strict=True)
 }
-_PASSING_TAINTS: Final = frozenset(
+_TRANSIENT_TAINTS: Final = frozenset(
     {
         names.TAINT_TO_BE_DELETED,
         names.TAINT_DELETION_CANDIDATE,
@@ -47,26 +47,25 @@ _PASSING_TAINTS: Final = frozenset(
 
 
 def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> pb.Node:
-    """The node to simulate with.
+    """Build the template node of a group.
 
-    Resources come from the group's `template`; where that says nothing, from the slots' `capacity`, the least of each
-    resource (the autoscaler knows one template per group, so unlike machines must all hold what it promises); where no
-    slot says any, from the smallest node that is registered. If nothing is known the template offers no resources:
-    valid, and nothing that asks for some is believed to fit.
+    Resources come from the first source that has any: the group's `template`, the slots' `capacity`, or the registered
+    nodes. For slots and nodes, the minimum of each resource is used, because one template must hold for all machines.
+    With no source, the template is valid but has no CPU or memory.
 
     Args:
-        group: the group.
-        slots: its slots.
-        nodes: the nodes of its machines that are registered now.
+        group: The group.
+        slots: The group's slots.
+        nodes: The currently registered nodes of those slots.
     """
-    promised = group.spec.template
-    capacity = valid_quantities(promised.capacity) if promised else {}
-    allocatable = valid_quantities(promised.allocatable) if promised else {}
+    configured = group.spec.template
+    capacity = valid_quantities(configured.capacity) if configured else {}
+    allocatable = valid_quantities(configured.allocatable) if configured else {}
     if not capacity and not allocatable:
-        capacity = _least([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
+        capacity = _minimum_resources([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
     if not capacity and not allocatable:
-        capacity = _least([valid_quantities(node.status.capacity) for node in nodes])
-        allocatable = _least([valid_quantities(node.status.allocatable) for node in nodes])
+        capacity = _minimum_resources([valid_quantities(node.status.capacity) for node in nodes])
+        allocatable = _minimum_resources([valid_quantities(node.status.allocatable) for node in nodes])
     capacity = {**allocatable, **capacity}
     allocatable = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0", **capacity, **allocatable}
     capacity = {**{name: allocatable[name] for name in ("pods", "cpu", "memory")}, **capacity}
@@ -74,44 +73,44 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
         **_DEFAULT_LABELS,
         **_shared_labels(slots, nodes),
         **group.spec.node_labels,
-        **(promised.labels if promised else {}),
+        **(configured.labels if configured else {}),
         names.LABEL_GROUP: group.name,
     }
     name = f"{group.name}-template"
     labels[LABEL_HOSTNAME] = name
     return pb.Node(
         metadata=pb.ObjectMeta(name=name, labels=labels),
-        spec=pb.NodeSpec(taints=[_taint(taint) for taint in lasting_taints(group, slots)]),
+        spec=pb.NodeSpec(taints=[_to_taint_message(taint) for taint in permanent_taints(group, slots)]),
         status=pb.NodeStatus(
-            capacity=_quantities(capacity),
-            allocatable=_quantities(allocatable),
+            capacity=_to_quantity_messages(capacity),
+            allocatable=_to_quantity_messages(allocatable),
             conditions=[pb.NodeCondition(type="Ready", status="True", reason="Template")],
             nodeInfo=pb.NodeSystemInfo(operatingSystem=labels[LABEL_OS], architecture=labels[LABEL_ARCH]),
         ),
     )
 
 
-def lasting_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
-    """Taints that stay on a machine's node once it is usable: pods must tolerate them to be worth a machine.
+def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
+    """Return the taints that remain on a node after it becomes usable, which pods must tolerate.
 
-    Readiness taints are left out, as the machine sheds them, and the marks of operations too.
+    Readiness taints and the temporary taints of drains and reclaims are excluded.
     """
-    sheds = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
-    sheds |= {(taint.key, taint.effect) for slot in slots for taint in slot.spec.taints_to_remove}
-    promised = group.spec.template.taints if group.spec.template else []
-    found: dict[tuple[str, str], Taint] = {}
-    for taint in (*promised, *group.spec.node_taints, *(taint for slot in slots for taint in slot.spec.node_taints)):
+    removed_at_startup = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
+    removed_at_startup |= {(taint.key, taint.effect) for slot in slots for taint in slot.spec.taints_to_remove}
+    configured = group.spec.template.taints if group.spec.template else []
+    taints: dict[tuple[str, str], Taint] = {}
+    for taint in (*configured, *group.spec.node_taints, *(taint for slot in slots for taint in slot.spec.node_taints)):
         identity = (taint.key, taint.effect)
-        if identity not in sheds and taint.key not in _PASSING_TAINTS:
-            found.setdefault(identity, taint)
-    return list(found.values())
+        if identity not in removed_at_startup and taint.key not in _TRANSIENT_TAINTS:
+            taints.setdefault(identity, taint)
+    return list(taints.values())
 
 
-def quantity(text: str) -> Decimal:
-    """The number that a Kubernetes quantity stands for.
+def parse_quantity(text: str) -> Decimal:
+    """Parse a Kubernetes quantity, for example "3900m".
 
     Raises:
-        ValueError: the text is no quantity.
+        ValueError: The text is not a quantity.
     """
     match = _match_quantity(text)
     if match is None:
@@ -121,7 +120,7 @@ def quantity(text: str) -> Decimal:
     number, exponent, unit = match.groups()
     if exponent:
         return Decimal(number + exponent)
-    return Decimal(number) * (_BINARY.get(unit) or _DECIMAL.get(unit) or Decimal(1))
+    return Decimal(number) * (_BINARY_SUFFIXES.get(unit) or _DECIMAL_SUFFIXES.get(unit) or Decimal(1))
 
 
 def _match_quantity(text: str) -> re.Match[str] | None:
@@ -129,34 +128,73 @@ def _match_quantity(text: str) -> re.Match[str] | None:
 
 
 def valid_quantities(resources: Mapping[str, str]) -> dict[str, str]:
-    """Only what decodes: one bad quantity makes the autoscaler refuse the whole node. Admission reports bad ones."""
+    """Return only the valid quantities. One invalid value makes the autoscaler reject the whole node.
+
+    The validating webhook reports invalid values to the user.
+    """
     return {name: text for name, text in resources.items() if _match_quantity(text)}
 
 
-def _least(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
-    """Of each resource that all machines have, the smallest amount."""
+def _minimum_resources(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    """Return the smallest amount of each resource that all machines have."""
     if not machines:
         return {}
     shared = set(machines[0]).intersection(*machines[1:])
-    return {name: min((machine[name] for machine in machines), key=quantity) for name in sorted(shared)}
+    return {name: min((machine[name] for machine in machines), key=parse_quantity) for name in sorted(shared)}
 
 
 def _shared_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str, str]:
-    """Labels that every slot gives its node; os and architecture as registered nodes have them."""
+    """Return the labels that all slots set, plus the OS and architecture labels of registered nodes."""
     labels: dict[str, str] = {}
     for node in nodes:
         seen = {key: node.metadata.labels[key] for key in _DEFAULT_LABELS if key in node.metadata.labels}
         labels = {**seen, **labels}
     if slots:
         first = slots[0].spec.node_labels
-        rest = [slot.spec.node_labels for slot in slots[1:]]
-        labels |= {key: value for key, value in first.items() if all(other.get(key) == value for other in rest)}
+        others = [slot.spec.node_labels for slot in slots[1:]]
+        labels |= {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
     return labels
 
 
-def _quantities(resources: Mapping[str, str]) -> dict[str, pb.Quantity]:
+def _to_quantity_messages(resources: Mapping[str, str]) -> dict[str, pb.Quantity]:
     return {name: pb.Quantity(string=text) for name, text in resources.items()}
 
 
-def _taint(taint: Taint) -> pb.Taint:
+def _to_taint_message(taint: Taint) -> pb.Taint:
     return pb.Taint(key=taint.key, value=taint.value or "", effect=taint.effect)
+
+
+def gpu_label(groups: Iterable[Group]) -> str:
+    """Return the label that identifies GPU nodes, or "" if there is none.
+
+    It is the first label, by name, that contains "gpu" or "accelerator" and is set on exactly the groups with a GPU.
+    The autoscaler treats a node that has this label but no allocatable GPU as permanently unready.
+    """
+    with_gpu: list[Mapping[str, str]] = []
+    without_gpu: list[Mapping[str, str]] = []
+    for group in groups:
+        (with_gpu if has_gpu(group) else without_gpu).append(template_labels(group))
+    if not with_gpu:
+        return ""
+    shared = set(with_gpu[0]).intersection(*with_gpu[1:])
+    candidates = (key for key in sorted(shared) if "gpu" in key.lower() or "accelerator" in key.lower())
+    return next((key for key in candidates if not any(key in labels for labels in without_gpu)), "")
+
+
+def gpu_types(groups: Iterable[Group]) -> list[str]:
+    """Return the sorted values of the GPU label across all groups."""
+    all_groups = list(groups)
+    label = gpu_label(all_groups)
+    return sorted({template_labels(group)[label] for group in all_groups if has_gpu(group)}) if label else []
+
+
+def has_gpu(group: Group) -> bool:
+    """Return whether the group's template has a GPU extended resource, such as `nvidia.com/gpu`."""
+    template = group.spec.template
+    resources = {**template.capacity, **template.allocatable} if template else {}
+    return any("/" in name and "gpu" in name.lower() and amount != "0" for name, amount in resources.items())
+
+
+def template_labels(group: Group) -> dict[str, str]:
+    """Return the node labels that the Group itself defines."""
+    return {**group.spec.node_labels, **(group.spec.template.labels if group.spec.template else {})}

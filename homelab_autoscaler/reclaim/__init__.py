@@ -1,5 +1,6 @@
-"""A machine back in its owner's hands: what is done for that, and how it returns.
+"""Reclaim: the owner takes a machine out of the cluster immediately, and it stays powered on.
 
-`flip` switches schedules off, `projection` tells the agent on a machine what to look for, `ejection` clears a machine,
-`comeback` says when a machine returns by itself. The agent, a process of its own, is in `agent`.
+Start with `eject`, which removes the workloads, and `restore`, which lets the machine rejoin. `auto_return` handles the
+machine's schedule. The `agent` package runs on the machine and requests a reclaim when the owner starts a matching
+process. See docs/design/reclaim.md.
 """

@@ -1,14 +1,63 @@
-"""Where the manager writes for a machine's agent, and the agent reads."""
+"""The name and content of the agent's ConfigMap. The agent imports this module, so it must stay lightweight.
+
+Each `killIfCommands` pattern is matched both as an exact process name and as a substring of the command line. The
+prefix `comm:` or `argv:` selects only one of the two. The kernel truncates process names to 15 bytes, so a longer
+pattern is only matched against the command line.
+"""
 
 from __future__ import annotations
 
-from typing import Final
+import json
+from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.claim.names import shortened
+from homelab_autoscaler.claim.names import truncate_name
 
-_NAME_LIMIT: Final = 253
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+CONFIG_KEY: Final = "reclaim.toml"
+"""The only key in the ConfigMap."""
+POLL_INTERVAL_MS: Final = 250
+"""Default interval between process scans when kernel events are not available."""
+_MAX_COMM_BYTES: Final = 15
+_COMM_PREFIX, _ARGV_PREFIX = "comm:", "argv:"
+
+
+def split_patterns(patterns: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Split patterns into process names and command-line substrings, in order and without duplicates."""
+    commands: dict[str, None] = {}
+    arguments: dict[str, None] = {}
+    for pattern in patterns:
+        if pattern.startswith(_COMM_PREFIX):
+            commands[pattern.removeprefix(_COMM_PREFIX)] = None
+        elif pattern.startswith(_ARGV_PREFIX):
+            arguments[pattern.removeprefix(_ARGV_PREFIX)] = None
+        else:
+            arguments[pattern] = None
+            if len(pattern.encode()) <= _MAX_COMM_BYTES:
+                commands[pattern] = None
+    return list(commands), list(arguments)
+
+
+def render_config(patterns: Sequence[str]) -> str:
+    """Return the content of `reclaim.toml` for the patterns."""
+    commands, arguments = split_patterns(patterns)
+    return (
+        "# Written by homelab-autoscaler from killIfCommands. Do not edit.\n"
+        f"match_commands = {_toml_array(commands)}\n"
+        f"match_argv_substrings = {_toml_array(arguments)}\n"
+        f"poll_interval_ms = {POLL_INTERVAL_MS}\n"
+    )
+
+
+def _toml_array(texts: list[str]) -> str:
+    """Format a TOML array. TOML strings use JSON's escapes, except that DEL must be escaped too."""
+    return json.dumps(texts, ensure_ascii=False).replace("\x7f", "\\u007f")
+
+
+_MAX_NAME_LENGTH: Final = 253
 
 
 def config_map_name(node: str) -> str:
-    """`reclaim-agent-<node>`, shortened to what a name may be."""
-    return shortened(f"reclaim-agent-{node}", node, _NAME_LIMIT)
+    """Return `reclaim-agent-<node>`, shortened to the maximum length of an object name."""
+    return truncate_name(f"reclaim-agent-{node}", node, _MAX_NAME_LENGTH)

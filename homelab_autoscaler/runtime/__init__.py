@@ -1,14 +1,13 @@
-"""A controller runtime: what an operator needs besides its own logic. It knows nothing of machines.
+"""A general-purpose controller runtime, modeled on controller-runtime and client-go.
 
-The tour, in the order in which data flows:
+It contains nothing that is specific to machines. The main parts, in the order in which data flows:
 
-1. `Client` asks the API server, typed and uncached; `load_config` finds the server.
-2. `Cache` keeps local copies: an informer per kind lists, watches and stores; a `Lister` reads.
-3. `ControllerBuilder` connects kinds to a `Reconciler`: events become `Request`s on a queue that holds each object
-   once; workers call `reconcile` and act on its `Result` or exception.
-4. `Manager` runs all of it in order, with leader election, probes, metrics and events, until a `StopSignal`.
+1. `Client` sends typed, uncached requests to the API server. `load_config` finds the server.
+2. `Cache` runs one informer per kind, which lists, watches and stores objects. A `Lister` reads them.
+3. `ControllerBuilder` maps events to `Request`s on a work queue. Workers pass each one to a `Reconciler`.
+4. `Manager` starts and stops everything, and provides leader election, probes, metrics and an event recorder.
 
-The smallest operator:
+A minimal operator:
 
     class LabelNodes:
         def __init__(self, manager: Manager) -> None:
@@ -27,15 +26,18 @@ The smallest operator:
     ControllerBuilder(manager, "label-nodes").for_(CoreNode).complete(LabelNodes(manager))
     run_process(manager)
 
-Everything takes its clock, its random source and its object source from outside; `testing` has fake ones.
+Clocks, random generators and object sources are injected. The `testing` package has fakes. See
+docs/design/runtime.md.
 """
 
-from homelab_autoscaler.runtime.builder import ControllerBuilder
 from homelab_autoscaler.runtime.cache import Cache, Informer, Lister
 from homelab_autoscaler.runtime.client import Client, ObjectList
+from homelab_autoscaler.runtime.client.config import ClientConfig, ConfigError, load_config
+from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
-from homelab_autoscaler.runtime.config import ClientConfig, ConfigError, load_config
 from homelab_autoscaler.runtime.controller import Controller
+from homelab_autoscaler.runtime.controller.builder import ControllerBuilder
+from homelab_autoscaler.runtime.controller.reconcile import Reconciler, Request, Result, TerminalError
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
     ApiError,
@@ -58,8 +60,6 @@ from homelab_autoscaler.runtime.errors import (
 )
 from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
 from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
-from homelab_autoscaler.runtime.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
-from homelab_autoscaler.runtime.reconcile import Reconciler, Request, Result, TerminalError
 from homelab_autoscaler.runtime.recorder import EventRecorder
 from homelab_autoscaler.runtime.server_clock import ServerClock
 from homelab_autoscaler.runtime.stop import StopSignal

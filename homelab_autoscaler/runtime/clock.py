@@ -1,7 +1,7 @@
-"""Time as a dependency: nothing in the runtime reads a clock or sleeps except through a Clock.
+"""Injectable clocks. The runtime reads the time and sleeps only through a `Clock`.
 
-Two kinds of time are kept apart. `now` is wall time, only for instants that are stored on objects; it may jump.
-`monotonic` is for every wait and every age inside the process; it never goes back.
+`now` is wall-clock time. It can jump, and is used only for timestamps on objects. `monotonic` never goes back, and is
+used for all waits and durations inside the process.
 """
 
 from __future__ import annotations
@@ -15,54 +15,53 @@ if TYPE_CHECKING:
 
 
 class Latch(Protocol):
-    """What may cut a sleep short; a `StopSignal` is one."""
+    """A signal that can interrupt a sleep, such as a `StopSignal`."""
 
     def wait(self, timeout: float | None, clock: Clock) -> bool:
-        """Wait up to `timeout` seconds of `clock` (None: forever) and say whether the latch is set."""
+        """Wait up to `timeout` seconds on `clock`, or forever if None. Return whether the latch is set."""
         ...
 
 
 class Clock(Protocol):
-    """What the runtime needs of time. `testing.FakeClock` is the virtual one."""
+    """A source of time. Tests use `testing.FakeClock`."""
 
     def now(self) -> datetime:
-        """The wall clock: an aware instant in UTC."""
+        """Return the wall-clock time as a timezone-aware datetime in UTC."""
         ...
 
     def monotonic(self) -> float:
-        """Seconds from an arbitrary origin; never goes back."""
+        """Return the seconds since an arbitrary origin. The value never decreases."""
         ...
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """Wait on a held condition like `Condition.wait`: False when `timeout` seconds passed without a notify.
+        """Wait on a locked condition, like `Condition.wait`. Return False on timeout.
 
-        Wake-ups may be spurious: callers re-check what they wait for.
+        Spurious wake-ups are possible, so callers must check their condition again.
         """
         ...
 
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
-        """Sleep, or until `stop` is set. True when it was stopped early."""
+        """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""
         ...
 
 
 class SystemClock(Clock):
-    """The machine's own clocks."""
+    """The clocks of the operating system."""
 
     def now(self) -> datetime:
-        """See Clock."""
+        """Return the system time in UTC."""
         return datetime.now(UTC)
 
-    # The function itself: it is asked some twenty times per pass, and a frame around it costs more than it does.
     monotonic = staticmethod(time.monotonic)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """See Clock."""
+        """Wait on a locked condition. Return False on timeout."""
         if timeout is not None and timeout <= 0:
             return False
         return condition.wait(timeout)
 
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
-        """See Clock."""
+        """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""
         if stop is not None:
             return stop.wait(seconds, self)
         if seconds > 0:

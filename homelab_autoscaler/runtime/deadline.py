@@ -1,7 +1,7 @@
-"""A time limit that travels with the running code, so that a reconcile that is over its time sends nothing more.
+"""A per-reconcile deadline, stored in a context variable.
 
-Python cannot interrupt a thread. What can be done is done: the client asks before every request, and shortens its
-own timeouts to what is left. Code with long loops of its own should call `check` in them.
+Python cannot interrupt a thread. Instead, the client checks the deadline before each request and shortens its
+timeout to the remaining time. Code with a long loop should call `check` itself.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 _deadline: ContextVar[float | None] = ContextVar("reconcile_deadline", default=None)
 
 
-class time_limit:  # noqa: N801 - reads as the statement that it makes; a generator would cost each pass twice as much
-    """Limit what runs inside to `seconds`; an outer, earlier limit stays in force. None adds no limit."""
+class time_limit:  # noqa: N801 - named like a function, as contextlib.suppress is
+    """Sets a deadline `seconds` from now for the enclosed code, unless it is None or an outer one is earlier."""
 
     __slots__ = ("_clock", "_seconds", "_token")
 
@@ -43,16 +43,16 @@ class time_limit:  # noqa: N801 - reads as the statement that it makes; a genera
 
 
 def remaining(clock: Clock) -> float | None:
-    """Seconds left (never below 0), None without a limit."""
+    """Return the seconds until the deadline, at least 0, or None if there is no deadline."""
     deadline = _deadline.get()
     return None if deadline is None else max(0.0, deadline - clock.monotonic())
 
 
 def check(clock: Clock) -> float | None:
-    """Give up here when the time is over; otherwise the seconds left, as `remaining`.
+    """Return `remaining`, or raise if the deadline has passed.
 
     Raises:
-        DeadlineExceededError: the limit has passed.
+        DeadlineExceededError: The deadline has passed.
     """
     left = remaining(clock)
     if left == 0.0:

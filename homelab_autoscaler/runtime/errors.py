@@ -1,23 +1,21 @@
-"""What the API server can answer instead of an object, as exceptions.
+"""Exceptions for the errors of the API server.
 
-The classes follow `reason` of a Status object where there is one (AlreadyExists and Conflict share 409), and the
-HTTP code otherwise, so that callers catch what they mean and never compare numbers. Where code and reason would say
-something else than what happened the class follows what happened: a policy's no has any code its author chose, a JSON
-patch whose test failed looks like an invalid object, a kind that is not served like an object that is not there.
+The class is chosen by the `reason` of the Status, or else by the HTTP code. Three misleading responses have their own
+classes: admission denials, which can have any code, failed JSON patch tests, and kinds that are not served.
 
-`ApiError.refused` tells a no for good from a failure that passes:
+`ApiError.refused` distinguishes a permanent denial from a temporary failure:
 
-| answer | refused |
+| Response | Permanent |
 |---|---|
-| 400, 405, 406, 413, 415: the request is not understood | yes |
-| 403: a right, a quota, an admission plugin; also in a namespace that is going (`namespace_terminating`) | yes |
-| 404 of a kind that is not served | yes |
-| 422: the object breaks a rule | yes |
-| a webhook or policy says no, with any code from 400 to 599 | yes |
-| 422 of a JSON patch whose test failed: the object is not as it was read | no |
-| 401: the server does not know us, which is about us and not about what was asked | no |
-| 404 of an object, 409, 410 | no |
-| 429, 5xx, among them a webhook that cannot be asked (`webhook_unreachable`), and no answer | no |
+| 400, 405, 406, 413, 414, 415, 431: the request is not understood | yes |
+| 403: RBAC, a quota, an admission plugin or a terminating namespace | yes |
+| 404 for a kind that is not served | yes |
+| 422: validation failed | yes |
+| A webhook or policy denies the request, with any code | yes |
+| 422 for a failed JSON patch test: the object has changed | no |
+| 401: the credentials are the problem, not the request | no |
+| 404 for an object, 409, 410 | no |
+| 429, 5xx (including an unreachable webhook), no response | no |
 """
 
 from __future__ import annotations
@@ -34,7 +32,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-_DENIED: Final = re.compile(
+_ADMISSION_DENIAL: Final = re.compile(
     r'admission webhook "[^"]*" denied the request|'
     r"ValidatingAdmissionPolicy '[^']*' with binding '[^']*' denied request"
 )
@@ -43,14 +41,14 @@ _NO_DRY_RUN: Final = "does not support dry run"
 
 
 class ApiError(Exception):
-    """An answer that is not what was asked for.
+    """A failed API request.
 
     Attributes:
-        status: HTTP code; 0 when there was no answer (TransportError).
-        reason: the machine-readable word of the Status, or the class's own.
-        message: the server's sentence for people.
-        details: the Status' details (name, kind, causes…), {} if there were none.
-        retry_after: seconds the server asked to wait, None if it did not.
+        status: The HTTP code, or 0 if there was no response.
+        reason: The machine-readable reason of the Status, or the default of the class.
+        message: The human-readable message.
+        details: The details of the Status, or an empty dict.
+        retry_after: The seconds that the server asked the client to wait, or None.
     """
 
     default_reason: ClassVar[str] = "Unknown"
@@ -76,158 +74,157 @@ class ApiError(Exception):
 
     @property
     def refused(self) -> bool:
-        """The server understood and said no for good: the same request fails again until somebody changes something."""
+        """Whether the denial is permanent, so that the request keeps failing until a user changes something."""
         return self.status in _NOT_UNDERSTOOD
 
     @property
     def webhook_unreachable(self) -> bool:
-        """A webhook that has to be asked could not be. It passes by itself, or it lasts until somebody mends it."""
+        """Whether the API server could not call a required admission webhook."""
         return self.status >= 500 and "failed calling webhook" in self.message
 
     @property
     def namespace_terminating(self) -> bool:
-        """Nothing can be created any more, since the namespace is being deleted."""
+        """Whether a create failed because the namespace is being deleted."""
         return any(reason == "NamespaceTerminating" for reason, _, _ in self.causes())
 
     @property
     def dry_run_unsupported(self) -> bool:
-        """A webhook does not take dry runs, so this one says nothing about the real request."""
+        """Whether a webhook does not support dry runs, so the result does not predict the real request."""
         return self.status == 400 and _NO_DRY_RUN in self.message
 
     def causes(self) -> list[tuple[str, str, str]]:
-        """(reason, field, message) of every cause in the details."""
+        """Return the reason, field and message of each cause in the details."""
         causes = self.details.get("causes") or []
         return [(c.get("reason", ""), c.get("field", ""), c.get("message", "")) for c in causes if isinstance(c, dict)]
 
 
 class BadRequestError(ApiError):
-    """400: the request itself is malformed."""
+    """400: the request is malformed."""
 
     default_reason = "BadRequest"
 
     @property
     def refused(self) -> bool:
-        """See ApiError."""
+        """Always True."""
         return True
 
 
 class UnauthorizedError(ApiError):
-    """401: the server does not know who we are."""
+    """401: the credentials are missing or invalid."""
 
     default_reason = "Unauthorized"
 
 
 class ForbiddenError(ApiError):
-    """403: RBAC, a quota or an admission plugin says no."""
+    """403: RBAC, a quota or an admission plugin denied the request."""
 
     default_reason = "Forbidden"
 
     @property
     def refused(self) -> bool:
-        """See ApiError."""
+        """Always True."""
         return True
 
 
 class DeniedError(ForbiddenError):
-    """An admission webhook or a ValidatingAdmissionPolicy says no, whatever code and reason its author gave it.
+    """An admission webhook or a ValidatingAdmissionPolicy denied the request.
 
-    With 404 or 409 it must not be taken for an object that is gone or has changed, with 429 or 500 not for a server
-    that is busy.
+    Its author can choose any code. The denial must not be mistaken for a missing object, a conflict or an overload.
     """
 
 
 class NotFoundError(ApiError):
-    """404: no such object."""
+    """404: the object does not exist."""
 
     default_reason = "NotFound"
 
 
 class KindNotServedError(ApiError):
-    """404 for the kind itself, or for a subresource: the object may well exist, the server does not serve it."""
+    """404: the API server does not serve the kind or subresource. The object may still exist."""
 
     default_reason = "NotFound"
 
     @property
     def refused(self) -> bool:
-        """See ApiError."""
+        """Always True."""
         return True
 
 
 class AlreadyExistsError(ApiError):
-    """409 on create: an object of that name is there."""
+    """409: an object with this name already exists."""
 
     default_reason = "AlreadyExists"
 
 
 class ConflictError(ApiError):
-    """409: the object changed since it was read, or a precondition (uid, resourceVersion) does not hold."""
+    """409: the object changed after it was read, or a UID or resourceVersion precondition failed."""
 
     default_reason = "Conflict"
 
 
 class GoneError(ApiError):
-    """410: the resourceVersion or continue token is older than the server remembers (Expired, Gone)."""
+    """410: the resourceVersion or continue token has expired."""
 
     default_reason = "Expired"
 
 
 class InvalidError(ApiError):
-    """422: the object breaks its schema or a validation rule; `causes` name the fields."""
+    """422: the object failed validation. `causes` lists the fields."""
 
     default_reason = "Invalid"
 
     @property
     def refused(self) -> bool:
-        """See ApiError."""
+        """Always True."""
         return True
 
 
 class PatchTestError(InvalidError):
-    """422 without a word about the object: a JSON patch could not be applied, because the object is not as it was read.
+    """422: a JSON patch could not be applied, because the object changed after it was read.
 
-    A test in the patch did not hold, or what it removes is not there. Nothing was written: read again, decide again.
+    A `test` operation failed, or a field to remove is missing. Nothing was written, so read the object again.
     """
 
     @property
     def refused(self) -> bool:
-        """See ApiError."""
+        """Always False."""
         return False
 
 
 class TooManyRequestsError(ApiError):
-    """429: the server sheds load, or a disruption budget blocks an eviction."""
+    """429: the server is overloaded, or a PodDisruptionBudget blocks an eviction."""
 
     default_reason = "TooManyRequests"
 
     @property
     def disruption_budget(self) -> bool:
-        """True when a PodDisruptionBudget, not load, is the cause."""
+        """Whether the cause is a PodDisruptionBudget."""
         return any(reason == "DisruptionBudget" for reason, _, _ in self.causes())
 
 
 class InternalServerError(ApiError):
-    """500, and any 5xx without a class of its own. A write may have been committed."""
+    """500, or another 5xx code without its own class. A write may have been committed."""
 
     default_reason = "InternalError"
 
 
 class UnavailableError(ApiError):
-    """502 or 503: nobody behind the address can serve now."""
+    """502 or 503: the API server is unavailable."""
 
     default_reason = "ServiceUnavailable"
 
 
 class ServerTimeoutError(ApiError):
-    """504 or reason ServerTimeout/Timeout: the server gave up waiting. A write may have been committed."""
+    """504, or the reason ServerTimeout or Timeout. A write may have been committed."""
 
     default_reason = "Timeout"
 
 
 class TransportError(ApiError):
-    """No answer: refused, reset, timed out, or cut off. What happened to a write is unknown: read back.
+    """The connection failed or timed out without a response. A write may have been committed.
 
     Attributes:
-        sent: False when no connection was made, so that the server cannot have seen the request.
+        sent: False if the server cannot have received the request.
     """
 
     default_reason = "Transport"
@@ -238,11 +235,11 @@ class TransportError(ApiError):
 
 
 class StallError(TransportError):
-    """A stream was silent for longer than its inactivity limit."""
+    """A stream received no data within its inactivity timeout."""
 
 
 class DeadlineExceededError(ApiError):
-    """The reconcile's time was over before this request was sent (see `deadline`). Nothing was sent."""
+    """The request was not sent because the deadline of the reconcile has passed."""
 
     default_reason = "DeadlineExceeded"
 
@@ -280,25 +277,25 @@ _BY_CODE: Mapping[int, type[ApiError]] = {
 
 
 def from_status(status: JsonObject, code: int | None = None, retry_after: float | None = None) -> ApiError:
-    """The exception for a Status object, be it a reply's body or an ERROR item of a watch."""
-    number = code if code is not None else int(status.get("code") or 0)
+    """Return the exception for a Status object from a response body or a watch ERROR event."""
+    status_code = code if code is not None else int(status.get("code") or 0)
     reason = str(status.get("reason") or "")
     details = status.get("details")
     details = details if isinstance(details, dict) else {}
     if retry_after is None and details.get("retryAfterSeconds"):
         retry_after = float(details["retryAfterSeconds"])
-    message = str(status.get("message") or "") or f"the server answered {number}"
-    return _kind_of(number, reason, details, message)(
-        message, status=number, reason=reason, details=details, retry_after=retry_after
+    message = str(status.get("message") or "") or f"the server answered {status_code}"
+    return _error_class(status_code, reason, details, message)(
+        message, status=status_code, reason=reason, details=details, retry_after=retry_after
     )
 
 
-def _kind_of(number: int, reason: str, details: JsonObject, message: str) -> type[ApiError]:
-    """The class of an answer; what happened comes before reason and code (see the module)."""
-    if _DENIED.search(message):
+def _error_class(status_code: int, reason: str, details: JsonObject, message: str) -> type[ApiError]:
+    """Return the exception class for a Status."""
+    if _ADMISSION_DENIAL.search(message):
         return DeniedError
-    fallback = InternalServerError if number >= 500 else ApiError
-    kind = _BY_REASON.get(reason) or _BY_CODE.get(number, fallback)
+    fallback = InternalServerError if status_code >= 500 else ApiError
+    kind = _BY_REASON.get(reason) or _BY_CODE.get(status_code, fallback)
     if kind is NotFoundError and not details.get("name"):
         return KindNotServedError
     if kind is InvalidError and not details.get("kind"):
@@ -307,9 +304,9 @@ def _kind_of(number: int, reason: str, details: JsonObject, message: str) -> typ
 
 
 def from_reply(code: int, body: bytes, headers: Mapping[str, str], now: datetime) -> ApiError:
-    """The exception for an HTTP reply of 400 or more; a body that is no Status becomes the message.
+    """Return the exception for an HTTP error response. Header names must be in lower case.
 
-    `headers` are by lower-case name.
+    If the body is not a Status, its text becomes the message.
     """
     retry_after = parse_retry_after(headers.get("retry-after"), now)
     try:
@@ -323,20 +320,20 @@ def from_reply(code: int, body: bytes, headers: Mapping[str, str], now: datetime
 
 
 def parse_retry_after(text: str | None, now: datetime) -> float | None:
-    """Seconds meant by a Retry-After header (a number, or an HTTP date compared with `now`); None if unreadable."""
+    """Return the delay in seconds from a Retry-After header (a number or a date), or None if it is invalid."""
     if not text:
         return None
     if text.strip().isdigit():
         return float(text)
     try:
-        instant = parsedate_to_datetime(text)
+        retry_at = parsedate_to_datetime(text)
     except ValueError:
         return None
-    return max(0.0, (instant - now).total_seconds())
+    return max(0.0, (retry_at - now).total_seconds())
 
 
 def is_too_large_resource_version(error: ApiError) -> bool:
-    """The server has not yet seen the version that was asked for (a restored or lagging server)."""
+    """Return whether the server has not reached the requested version, because it lags or was restored."""
     if any(reason == "ResourceVersionTooLarge" for reason, _, _ in error.causes()):
         return True
     return isinstance(error, ServerTimeoutError) and "too large resource version" in error.message.lower()

@@ -1,4 +1,4 @@
-"""Metrics under the names of controller-runtime, workqueue and client-go, so that existing dashboards work."""
+"""Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime.cache import Cache
-    from homelab_autoscaler.runtime.client import Asked
+    from homelab_autoscaler.runtime.client import RequestInfo
     from homelab_autoscaler.runtime.client.transport import RequestObserver
 
 RECONCILE_BUCKETS = (
@@ -38,7 +38,7 @@ RECONCILE_BUCKETS = (
 
 
 class Metrics:
-    """All metrics of one manager, in one registry of its own: several managers in a process do not meet."""
+    """The runtime metrics of one manager. Each has its own registry, so a process can run several managers."""
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         self.registry = registry or CollectorRegistry()
@@ -112,18 +112,18 @@ class Metrics:
         r.register(self._informers)
 
     def watch_cache(self, cache: Cache) -> None:
-        """Report the state of all informers of a cache."""
+        """Export the state of the informers of a cache."""
         self._informers.cache = cache
 
-    def observe_answer(self, asked: Asked, error: ApiError | None) -> None:
-        """An observer for a Client: counts what was refused. A dry run counts like the write that it stands for."""
+    def observe_response(self, request_info: RequestInfo, error: ApiError | None) -> None:
+        """Count a permanently denied request. Use it as a `Client` observer. Dry runs count as writes."""
         if error is not None and error.refused:
-            verb = f"{asked.verb}/{asked.subresource}" if asked.subresource else asked.verb
-            counter = self.refused_reads if asked.reads else self.refused_writes
-            counter.labels(asked.kind.resource.kind, verb, error.reason).inc()
+            verb = f"{request_info.verb}/{request_info.subresource}" if request_info.subresource else request_info.verb
+            counter = self.refused_reads if request_info.is_read else self.refused_writes
+            counter.labels(request_info.kind.resource.kind, verb, error.reason).inc()
 
     def observe_watch(self, kind: type[KubeObject], error: Exception) -> None:
-        """An observer for a Cache: counts lists and watches that were refused."""
+        """Count a permanently denied list or watch. Use it as a `Cache` observer."""
         if isinstance(error, ApiError) and error.refused:
             self.refused_reads.labels(kind.resource.kind, "watch", error.reason).inc()
 

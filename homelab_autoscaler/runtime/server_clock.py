@@ -1,10 +1,8 @@
-"""ServerClock: the API server's time, kept by this machine's monotonic clock.
+"""A clock that follows the API server's time, as reported in the Date header (RFC 9110, section 6.6.1).
 
-Instants on objects are written by the API server and by controllers beside it (creation and deletion times, the start
-and end of Jobs), and an age is only as right as the two clocks that it is taken from. A manager may run on a board
-that boots with last year's date, or on a machine whose clock is set under it: by its own clock every Job would be
-overdue as soon as it starts. So the time that is compared with instants on objects, and written next to them, is the
-server's, which every reply states in its Date header (RFC 9110, 6.6.1; whole seconds).
+The control plane writes timestamps such as creation times and the start of a Job. The operator's own clock can be
+wrong, for example on a board without a real-time clock, and every Job would then look overdue as soon as it starts.
+The operator therefore uses the server's time whenever it reads or writes timestamps on objects.
 """
 
 from __future__ import annotations
@@ -22,75 +20,74 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Latch
 
 TOLERANCE: Final = 2.0
-"""Seconds by which the two clocks may differ before ours is corrected: a Date has whole seconds and takes its way."""
+"""The skew in seconds that is left uncorrected. The Date header has whole seconds and is delayed by the network."""
 
 
 class ServerClock(Clock):
-    """Wall time as the API server has it; waits and ages inside the process as the machine has them.
+    """A clock with the API server's wall-clock time and the local monotonic time.
 
-    Guarantee: once a reply was heard, `now` is within TOLERANCE and a second of the server's clock, whatever happens
-    to this machine's wall clock. Until then it is this machine's. Between replies it runs on monotonic time, so it
-    steps only when the server's clock did, or when this machine slept.
-    Non-guarantee: servers whose clocks differ from each other make it step between them.
+    `now` starts at the local time. After the first response, it stays within `TOLERANCE` plus one second of the
+    server's time, even if the local wall clock changes. It jumps only if the server's clock jumps, if this machine
+    was suspended, or if several API servers have different times.
 
     Args:
-        base: the machine's clocks.
+        base: The local clock.
     """
 
     def __init__(self, base: Clock | None = None) -> None:
         self._base = base or SystemClock()
         self._lock = threading.Lock()
         self._anchor = self._base.now(), self._base.monotonic()
-        self._last = ""
+        self._last_date = ""
         self._listeners: list[Callable[[float], None]] = []
 
     def on_step(self, listener: Callable[[float], None]) -> None:
-        """Call back when `now` has stepped, with the seconds, from the thread that heard of it: be quick.
+        """Register a fast callback that receives the size in seconds of each jump of `now`.
 
-        A wait until an instant was turned into seconds by the clock before: it would end too late or too early.
+        Code that waits until a timestamp uses it to recalculate its delay. It runs in the requesting thread.
         """
         self._listeners.append(listener)
 
     def now(self) -> datetime:
-        """See Clock."""
+        """Return the estimated time of the API server."""
         wall, monotonic = self._anchor
         return wall + timedelta(seconds=self._base.monotonic() - monotonic)
 
     def monotonic(self) -> float:
-        """See Clock."""
+        """Return the local monotonic time."""
         return self._base.monotonic()
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """See Clock."""
+        """Wait on a locked condition. Return False on timeout."""
         return self._base.wait(condition, timeout)
 
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
-        """See Clock."""
+        """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""
         return self._base.sleep(seconds, stop)
 
-    def heard(self, date: str | None, sent_at: float) -> None:
-        """Take a reply's Date header in.
+    def observe_date(self, date: str | None, sent_at: float) -> None:
+        """Correct the clock with the Date header of a response.
 
         Args:
-            date: the header; None or an unreadable one says nothing.
-            sent_at: monotonic time at which the request was sent. A reply that took long says little: its Date may be
-                as old as the request.
+            date: The header. A missing or invalid one is ignored.
+            sent_at: The monotonic time at which the request was sent. A slow response is ignored, because its date
+                can be as old as the request.
         """
-        if not date or date == self._last:
+        if not date or date == self._last_date:
             return
-        self._last = date
+        self._last_date = date
         try:
-            said = parsedate_to_datetime(date)
+            header_time = parsedate_to_datetime(date)
         except ValueError:
             return
         with self._lock:
             received_at = self._base.monotonic()
-            if said.tzinfo is None or received_at - sent_at > TOLERANCE:
+            if header_time.tzinfo is None or received_at - sent_at > TOLERANCE:
                 return
-            server = said + timedelta(seconds=0.5)
-            off = (server - self.now()).total_seconds()
-            if abs(off) <= TOLERANCE:
+            server = header_time + timedelta(seconds=0.5)
+            skew = (server - self.now()).total_seconds()
+            if abs(skew) <= TOLERANCE:
                 return
             self._anchor = server, received_at
         for listener in self._listeners:
-            listener(off)
+            listener(skew)

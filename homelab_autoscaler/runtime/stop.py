@@ -1,4 +1,4 @@
-"""StopSignal: the one way in which a part of the process is told to end."""
+"""The stop signal, which plays the role of a cancellable context in Go."""
 
 from __future__ import annotations
 
@@ -13,10 +13,9 @@ if TYPE_CHECKING:
 
 
 class StopSignal:
-    """A latch that many threads can wait for, in a tree: setting one sets every signal made from it.
+    """A thread-safe flag that asks components to stop. Setting it also sets its children.
 
-    Guarantee: once `is_set` returned True it stays True, and every callback given to `on_set` has been or is being
-    called. Non-guarantee: the order in which waiters and callbacks learn of it.
+    It cannot be cleared. Waiters and callbacks are notified in no particular order.
     """
 
     def __init__(self) -> None:
@@ -27,7 +26,7 @@ class StopSignal:
         self._next_id = 0
 
     def set(self) -> None:
-        """Ask everyone who listens to end. Repeating it does nothing."""
+        """Set the signal. Further calls have no effect."""
         with self._condition:
             if self._set:
                 return
@@ -42,11 +41,11 @@ class StopSignal:
             callback()
 
     def is_set(self) -> bool:
-        """Whether the end was asked for."""
+        """Return whether the signal is set."""
         return self._set
 
     def wait(self, timeout: float | None, clock: Clock) -> bool:
-        """Wait up to `timeout` seconds of `clock` (None: forever) and say whether the signal is set."""
+        """Wait up to `timeout` seconds on `clock`, or forever if None. Return whether the signal is set."""
         deadline = None if timeout is None else clock.monotonic() + timeout
         with self._condition:
             while not self._set:
@@ -57,7 +56,7 @@ class StopSignal:
             return self._set
 
     def child(self) -> StopSignal:
-        """A signal that is set with this one, and can be set alone."""
+        """Return a new signal that is set together with this one, but can also be set alone."""
         child = StopSignal()
         with self._condition:
             if not self._set:
@@ -67,12 +66,13 @@ class StopSignal:
         return child
 
     def on_set(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call `callback` once when the signal is set (at once if it is), in the setter's thread.
+        """Call `callback` once when the signal is set, or immediately if it is already set.
 
-        It is for waking something that waits elsewhere, such as a socket read; it must be quick and not raise.
+        Use it to interrupt a blocking call, such as a socket read. It runs in the thread that sets the signal, so it
+        must be fast and must not raise.
 
         Returns:
-            A function that takes the callback back; calling it late or twice is harmless.
+            A function that unregisters the callback. It is safe to call late or more than once.
         """
         with self._condition:
             if not self._set:

@@ -1,5 +1,5 @@
-"""Machines by the clock: when a ScheduledMachine serves, and what has to be done for it.
+"""Schedules: the logic behind ScheduledMachine, which keeps a machine in the cluster during time windows.
 
-`grammar` reads the spec, `window` knows the time, `law` decides, `backend` acts on a slot or on Cluster API. The first
-three are pure.
+Start with `table`, the decision table. `parser` parses the spec, `window` does the time calculations, and `backend`
+acts on a slot or on Cluster API. The first three do no I/O. See docs/design/schedules.md.
 """

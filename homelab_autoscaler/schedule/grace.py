@@ -1,6 +1,6 @@
-"""How long a machine serves on after its window, and how long one stays away that somebody sent off inside it. Pure.
+"""Computes the grace period after a window closes, and how long to skip a window after a manual release.
 
-Both count from an instant on the object, so that a manager that was away, or dies, changes no deadline.
+Both are based on timestamps stored in objects, so a manager restart or outage does not move a deadline.
 """
 
 from __future__ import annotations
@@ -9,71 +9,84 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.schedule.grammar import duration
-from homelab_autoscaler.schedule.window import active, next_change
+from homelab_autoscaler.schedule.parser import duration_or_default
+from homelab_autoscaler.schedule.window import is_window_open, next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-    from homelab_autoscaler.schedule.reading import Reading
+    from homelab_autoscaler.schedule.evaluation import ScheduleState
 
 DEFAULT_TIMEOUT: Final = timedelta(minutes=5)
-"""Of grace and drain, where theirs cannot be read."""
-_LONGEST_SKIP: Final = timedelta(hours=24)
+"""Used if `gracefulShutdownTimeout` or `nodeDrainTimeout` is invalid."""
+_MAX_SKIP: Final = timedelta(hours=24)
 
 
 @dataclass(frozen=True, slots=True)
-class Grace:
-    """The time between the end of a window and the drain."""
+class GracePeriod:
+    """The time between the end of a window and the start of the drain."""
 
     started_at: datetime
     ends_at: datetime
 
 
-def grace(machine: ScheduledMachine, found: Reading, now: datetime, *, serving: bool) -> Grace:
-    """The grace that a machine has now; one that does not serve has none.
+def grace_period(
+    machine: ScheduledMachine, schedule: ScheduleState, now: datetime, *, may_run_pods: bool
+) -> GracePeriod:
+    """Return the machine's current grace period.
 
     Args:
-        machine: as it was read.
-        found: its time.
-        now: by the server's clock.
-        serving: it has a node that may run pods.
+        machine: The ScheduledMachine.
+        schedule: Its evaluated schedule.
+        now: The API server's time.
+        may_run_pods: Whether the machine has a node that may run pods. If not, the period has zero length.
     """
-    length = duration(machine.spec.graceful_shutdown_timeout, DEFAULT_TIMEOUT) if serving else timedelta()
-    started = _started(machine, found, now) or _closed(machine, now, length) or now.replace(microsecond=0)
-    return Grace(started, started + length)
+    length = (
+        duration_or_default(machine.spec.graceful_shutdown_timeout, DEFAULT_TIMEOUT) if may_run_pods else timedelta()
+    )
+    started = (
+        _recorded_start(machine, schedule, now)
+        or _recorded_window_end(machine, now, length)
+        or now.replace(microsecond=0)
+    )
+    return GracePeriod(started, started + length)
 
 
-def _started(machine: ScheduledMachine, found: Reading, now: datetime) -> datetime | None:
-    """The recorded start, unless a window has opened since: then it is one of an earlier end."""
+def _recorded_start(machine: ScheduledMachine, schedule: ScheduleState, now: datetime) -> datetime | None:
+    """Return the start from the status, or None if it is unset, in the future, or from an earlier window."""
     started = machine.status.shutdown_started_at
-    if started is None or started > now or found.calendar is None:
+    if started is None or started > now or schedule.calendar is None:
         return started if started is not None and started <= now else None
-    since = next_change(found.calendar, started)
-    return None if since is not None and since.opens and since.at <= now else started
+    change = next_change(schedule.calendar, started)
+    return None if change is not None and change.opens and change.at <= now else started
 
 
-def _closed(machine: ScheduledMachine, now: datetime, length: timedelta) -> datetime | None:
-    """The end of the window, if it came while no manager was there and its grace is not over."""
+def _recorded_window_end(machine: ScheduledMachine, now: datetime, length: timedelta) -> datetime | None:
+    """Return the stored end of the window, if the spec is unchanged and the grace period from then is still running."""
     status = machine.status
-    closed = status.next_cleanup
-    same = status.observed_generation == machine.metadata.generation
-    return closed if same and closed is not None and closed <= now < closed + length else None
+    window_end = status.next_cleanup
+    spec_unchanged = status.observed_generation == machine.metadata.generation
+    return window_end if spec_unchanged and window_end is not None and window_end <= now < window_end + length else None
 
 
 def drain_timeout(machine: ScheduledMachine) -> timedelta:
-    """How long the machine's pods may take to leave; none with the kill switch."""
-    return timedelta() if machine.spec.kill_switch else duration(machine.spec.node_drain_timeout, DEFAULT_TIMEOUT)
+    """Return the machine's drain timeout, which is zero if the kill switch is on."""
+    return (
+        timedelta()
+        if machine.spec.kill_switch
+        else duration_or_default(machine.spec.node_drain_timeout, DEFAULT_TIMEOUT)
+    )
 
 
-def skip_until(found: Reading, dismissed_at: datetime, now: datetime) -> datetime | None:
-    """Until when a machine stays away that somebody sent off on purpose: the end of the window of that moment.
+def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) -> datetime | None:
+    """Return until when a deliberately released machine is not claimed again.
 
     Returns:
-        None if no window was open then, or it has closed since.
+        The end of the window that was open at `released_at`, at most 24 hours later. None if no window was open then or
+        that time has passed.
     """
-    if found.calendar is None or not active(found.calendar, dismissed_at, found.override):
+    if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
         return None
-    change = next_change(found.calendar, dismissed_at, found.override)
-    latest = dismissed_at + _LONGEST_SKIP
+    change = next_change(schedule.calendar, released_at, schedule.override)
+    latest = released_at + _MAX_SKIP
     until = min(change.at, latest) if change is not None else latest
     return until if now < until else None

@@ -1,33 +1,182 @@
-"""Whether a window is open, and when that changes next. Pure: the same arguments give the same answer anywhere.
+"""Time calculations for schedules: whether a window is open, and when that changes next.
 
-The wall clock counts. A minute that a zone's clocks skip is never open, one that they show twice is open twice, and a
-window that crosses midnight belongs to the day on which it begins. All instants are aware datetimes.
+Schedules follow the wall clock of their time zone. A minute that a daylight saving change skips is never open, and a
+minute that it repeats is open twice. A window that crosses midnight belongs to the day on which it starts.
+
+All functions are pure and take timezone-aware datetimes.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from bisect import bisect_right
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, time, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
-from homelab_autoscaler.schedule.timetable import DAY
-from homelab_autoscaler.zones import next_shift, offset, utc
+from homelab_autoscaler.zones import next_offset_change, to_utc_second
+from homelab_autoscaler.zones import utc_offset as offset
 
 if TYPE_CHECKING:
-    from homelab_api.fivespot.v1alpha1 import ScheduleException
-    from homelab_autoscaler.schedule.timetable import Calendar
+    from collections.abc import Iterable
+    from zoneinfo import ZoneInfo
 
-HORIZON: Final = timedelta(days=400)
-"""How far ahead a change is looked for: a window of each year is found."""
+    from homelab_api.fivespot.v1alpha1 import ScheduleException
+
+MINUTES_PER_DAY: Final = 1440
+"""Minutes in a wall-clock day."""
+MinuteRange: TypeAlias = tuple[int, int]
+"""A half-open range [start, end) of minutes within a local day."""
+_Day: TypeAlias = tuple[MinuteRange, ...]
+_Week: TypeAlias = tuple[_Day, ...]
+_MAX_ORDINAL: Final = 1 << 32
+"""Greater than any day ordinal."""
 
 
 @dataclass(frozen=True, slots=True)
-class Override:
-    """What a person said by hand, for a while.
+class WeeklyWindow:
+    """A time range that starts on certain weekdays.
 
     Attributes:
-        until: from then on the schedule counts again.
-        open: whether a window is open until then.
+        days: The weekdays on which it starts. Monday is 0.
+        start: The first minute, counted from midnight.
+        end: The end minute (exclusive). It is above 1440 if the window ends on the next day.
+    """
+
+    days: frozenset[int]
+    start: int
+    end: int
+
+
+@dataclass(frozen=True, slots=True)
+class ClosedDays:
+    """A range of local days on which no window is open.
+
+    Attributes:
+        first: The first day, as returned by `date.toordinal`.
+        last: The last day (inclusive).
+        source: The entry of `spec.schedule.exceptions` that it was parsed from.
+    """
+
+    first: int
+    last: int
+    source: ScheduleException
+
+
+@dataclass(frozen=True, slots=True)
+class Calendar:
+    """A parsed schedule: the open times in one time zone. It does not include `enabled`.
+
+    Attributes:
+        zone: The schedule's time zone.
+        days: The weekdays to which `hours` applies. Monday is 0.
+        hours: Whole hours that are open on those days.
+        windows: Additional time ranges.
+        exceptions: Days on which no window is open.
+    """
+
+    zone: ZoneInfo
+    days: frozenset[int] = frozenset()
+    hours: frozenset[int] = frozenset()
+    windows: tuple[WeeklyWindow, ...] = ()
+    exceptions: tuple[ClosedDays, ...] = field(default=(), hash=False)
+    _without_carryover: _Week = field(init=False, repr=False, compare=False)
+    _with_carryover: _Week = field(init=False, repr=False, compare=False)
+    _closed_days: tuple[MinuteRange, ...] = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        same_day = [self._ranges_starting_on(weekday) for weekday in range(7)]
+        carryover = [
+            [
+                (0, window.end - MINUTES_PER_DAY)
+                for window in self.windows
+                if (weekday - 1) % 7 in window.days and window.end > MINUTES_PER_DAY
+            ]
+            for weekday in range(7)
+        ]
+        # Most days of a schedule are equal, so share their tuples to save memory.
+        interned: dict[_Day, _Day] = {}
+        base, combined = (
+            _build_week(same_day, interned),
+            _build_week([same_day[day] + carryover[day] for day in range(7)], interned),
+        )
+        object.__setattr__(self, "_without_carryover", base)
+        object.__setattr__(self, "_with_carryover", base if combined == base else combined)
+        closed = _merge_ranges([(entry.first, entry.last + 1) for entry in self.exceptions])
+        object.__setattr__(self, "_closed_days", closed)
+
+    def _ranges_starting_on(self, weekday: int) -> list[MinuteRange]:
+        hours = self.hours if weekday in self.days else ()
+        windows = [window for window in self.windows if weekday in window.days]
+        return [
+            *((hour * 60, hour * 60 + 60) for hour in hours),
+            *((window.start, min(window.end, MINUTES_PER_DAY)) for window in windows),
+        ]
+
+    def open_ranges(self, day: int) -> tuple[MinuteRange, ...]:
+        """Return the open minutes of a local day, given as an ordinal. The ranges are sorted and do not touch."""
+        weekday = (day - 1) % 7
+        if not self._closed_days:
+            return self._with_carryover[weekday]
+        if self._is_closed(day):
+            return ()
+        return (self._without_carryover if self._is_closed(day - 1) else self._with_carryover)[weekday]
+
+    def is_open_at(self, local_time: datetime) -> bool:
+        """Return whether a window is open at the given local time."""
+        return _contains(self.open_ranges(local_time.toordinal()), local_time)
+
+    def exception_at(self, local_time: datetime) -> ScheduleException | None:
+        """Return the exception that closes an otherwise open window at the given local time, or None."""
+        day = local_time.toordinal()
+        if self.is_open_at(local_time) or not _contains(self._with_carryover[(day - 1) % 7], local_time):
+            return None
+        # Prefer this day's exception. The previous day's exception only closes windows that started on that day.
+        return self.exception_on(day) or self.exception_on(day - 1)
+
+    def exception_on(self, day: int) -> ScheduleException | None:
+        """Return the first exception that covers a local day, given as an ordinal, or None."""
+        return next((entry.source for entry in self.exceptions if entry.first <= day <= entry.last), None)
+
+    def _is_closed(self, day: int) -> bool:
+        index = bisect_right(self._closed_days, (day, _MAX_ORDINAL)) - 1
+        return index >= 0 and day < self._closed_days[index][1]
+
+
+def _build_week(days: Iterable[list[MinuteRange]], interned: dict[_Day, _Day]) -> _Week:
+    """Merge the ranges of each day. Equal days share one tuple through `interned`."""
+    merged = map(_merge_ranges, days)
+    return tuple(interned.setdefault(day, day) for day in merged)
+
+
+def _contains(ranges: Iterable[MinuteRange], local_time: datetime) -> bool:
+    minute = local_time.hour * 60 + local_time.minute
+    return any(start <= minute < end for start, end in ranges)
+
+
+def _merge_ranges(ranges: Iterable[MinuteRange]) -> tuple[MinuteRange, ...]:
+    """Sort ranges and merge those that overlap or touch."""
+    merged: list[MinuteRange] = []
+    for start, end in sorted(ranges):
+        if start >= end:
+            continue
+        if merged and start <= merged[-1][1]:
+            merged[-1] = merged[-1][0], max(end, merged[-1][1])
+        else:
+            merged.append((start, end))
+    return tuple(merged)
+
+
+SEARCH_HORIZON: Final = timedelta(days=400)
+"""How far ahead to search for the next change. It exceeds a year, so that a yearly window is found."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleOverride:
+    """A manual override that temporarily forces the window open or closed.
+
+    Attributes:
+        until: When the override expires.
+        open: Whether the window is open until then.
     """
 
     until: datetime
@@ -35,79 +184,84 @@ class Override:
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
-    """A window opens, or closes.
+class WindowChange:
+    """The opening or closing of a window.
 
     Attributes:
-        at: the first instant of the new state, in UTC.
-        opens: whether it opens.
+        at: When the new state begins, in UTC.
+        opens: True if the window opens, False if it closes.
     """
 
     at: datetime
     opens: bool
 
 
-def active(calendar: Calendar, instant: datetime, override: Override | None = None) -> bool:
-    """Whether a window is open at that instant."""
-    if override is not None and instant < override.until:
+def is_window_open(calendar: Calendar, when: datetime, override: ScheduleOverride | None = None) -> bool:
+    """Return whether a window is open at the given time."""
+    if override is not None and when < override.until:
         return override.open
-    return calendar.open_at(_wall(calendar, instant))
+    return calendar.is_open_at(_to_local(calendar, when))
 
 
-def excepted(calendar: Calendar, instant: datetime) -> ScheduleException | None:
-    """The exception that keeps an otherwise open window closed at that instant."""
-    return calendar.exception_at(_wall(calendar, instant))
+def active_exception(calendar: Calendar, when: datetime) -> ScheduleException | None:
+    """Return the exception that closes an otherwise open window at the given time, or None."""
+    return calendar.exception_at(_to_local(calendar, when))
 
 
-def next_change(calendar: Calendar, instant: datetime, override: Override | None = None) -> Change | None:
-    """The first change after that instant; None if there is none within `HORIZON`."""
-    limit = instant.astimezone(UTC) + HORIZON  # in a zone of its own a day may have 23 hours
-    if override is None or instant >= override.until:
-        return _next_change(calendar, utc(instant), limit)
+def next_change(calendar: Calendar, when: datetime, override: ScheduleOverride | None = None) -> WindowChange | None:
+    """Return the first change after the given time, or None if there is none within `SEARCH_HORIZON`."""
+    limit = when.astimezone(UTC) + SEARCH_HORIZON  # Add in UTC, because a local day can have 23 or 25 hours.
+    if override is None or when >= override.until:
+        return _search_next_change(calendar, to_utc_second(when), limit)
     if override.until > limit:
         return None
-    if active(calendar, override.until) is not override.open:
-        return Change(override.until.astimezone(UTC), opens=not override.open)
-    return _next_change(calendar, utc(override.until), limit)
+    if is_window_open(calendar, override.until) is not override.open:
+        return WindowChange(override.until.astimezone(UTC), opens=not override.open)
+    return _search_next_change(calendar, to_utc_second(override.until), limit)
 
 
-def _next_change(calendar: Calendar, now: datetime, limit: datetime) -> Change | None:
-    """From one change of the zone's clocks to the next: between two of them local time is plain arithmetic."""
-    is_open = calendar.open_at(_wall(calendar, now))
+def _search_next_change(calendar: Calendar, now: datetime, limit: datetime) -> WindowChange | None:
+    """Search from one UTC offset change to the next. Between them, local time is UTC plus a fixed offset."""
+    is_open = calendar.is_open_at(_to_local(calendar, now))
     while True:
-        ahead = offset(calendar.zone, now)
-        flip = _next_flip(calendar, _naive(now + ahead), _naive(limit + ahead), is_open)
-        until = limit if flip is None else flip.replace(tzinfo=UTC) - ahead
-        shift = next_shift(calendar.zone, now, min(until, limit))
-        if shift is None:
-            return Change(until, not is_open) if flip is not None and until <= limit else None
-        if calendar.open_at(_wall(calendar, shift)) is not is_open:
-            return Change(shift, not is_open)
-        now = shift
+        utc_offset = offset(calendar.zone, now)
+        local_change = _next_local_change(calendar, _naive(now + utc_offset), _naive(limit + utc_offset), is_open)
+        until = limit if local_change is None else local_change.replace(tzinfo=UTC) - utc_offset
+        offset_change = next_offset_change(calendar.zone, now, min(until, limit))
+        if offset_change is None:
+            return WindowChange(until, not is_open) if local_change is not None and until <= limit else None
+        if calendar.is_open_at(_to_local(calendar, offset_change)) is not is_open:
+            return WindowChange(offset_change, not is_open)
+        now = offset_change
 
 
-def _next_flip(calendar: Calendar, wall: datetime, limit: datetime, is_open: bool) -> datetime | None:  # noqa: FBT001 - a state
-    """When a clock that is never changed will show the first minute of the other state, None if after `limit`."""
-    minute = wall.hour * 60 + wall.minute
-    for day in range(wall.toordinal(), limit.toordinal() + 1):
-        for start, end in calendar.spans(day):
+def _next_local_change(calendar: Calendar, local_time: datetime, limit: datetime, is_open: bool) -> datetime | None:  # noqa: FBT001 - not a flag
+    """Return the next local time at which the state changes, ignoring offset changes. None if after `limit`."""
+    minute = local_time.hour * 60 + local_time.minute
+    for day in range(local_time.toordinal(), limit.toordinal() + 1):
+        for start, end in calendar.open_ranges(day):
             if is_open and start <= minute < end:
                 minute = end
             elif not is_open and minute < end:
-                return _at(day, start)
-        if is_open and minute < DAY:
-            return _at(day, minute)
+                return _local_datetime(day, start)
+        if is_open and minute < MINUTES_PER_DAY:
+            return _local_datetime(day, minute)
         minute = 0
     return None
 
 
-def _at(day: int, minute: int) -> datetime:
+def _local_datetime(day: int, minute: int) -> datetime:
     return datetime.combine(datetime.fromordinal(day), time(minute // 60, minute % 60))
 
 
-def _wall(calendar: Calendar, instant: datetime) -> datetime:
-    return instant.astimezone(calendar.zone)
+def _to_local(calendar: Calendar, when: datetime) -> datetime:
+    return when.astimezone(calendar.zone)
 
 
-def _naive(instant: datetime) -> datetime:
-    return instant.replace(tzinfo=None)
+def _naive(when: datetime) -> datetime:
+    return when.replace(tzinfo=None)
+
+
+def format_window_time(when: datetime, zone: ZoneInfo) -> str:
+    """Format a time as `Thu 24 Dec 18:00 CET`. The zone abbreviation shows whether daylight saving time applies."""
+    return f"{when.astimezone(zone):%a %-d %b %H:%M %Z}"

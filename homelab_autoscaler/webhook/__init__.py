@@ -1,6 +1,7 @@
-"""Admission of our kinds: the rules between objects, and who may do what. Rules within one object are in the CRDs.
+"""The validating webhook. It checks rules that involve several objects or the requesting user.
 
-A delete, a write of a status, a finalizer or an ended claim is never refused: admission must not be able to strand a
-machine. Every rule here stands in a controller too, for what admission did not see.
-Source: state management, "One live claim per slot"; model sections 2, 4, 9, 13.14.
+Start with `handlers`. Most rules about a single object are CEL rules in the CRDs.
+
+The webhook never rejects a deletion, a status update, a finalizer change or an update that ends a claim, because that
+could leave a machine running forever. The controllers enforce the same rules for objects that bypassed the webhook.
 """

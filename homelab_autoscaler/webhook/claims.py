@@ -1,4 +1,4 @@
-"""Admission of NodeClaims."""
+"""Validates NodeClaims on creation."""
 
 from __future__ import annotations
 
@@ -8,64 +8,64 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
-from homelab_autoscaler.webhook.refusal import refuse
+from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.schedule.of_slot import Closed
+    from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 
-NO_DEADLINE = (
+NO_DEADLINE_WARNING = (
     "spec.deadlineAt is not set: a boot that never starts holds its slot until the claim is deleted; "
     "12m10s after spec.requestedAt is what a boot can take"
 )
 
 
-_OF_THE_MANAGER: Final = frozenset({Call.ADOPT, Call.SCHEDULE})
+_MANAGER_ONLY_CALLS: Final = frozenset({Call.ADOPT, Call.SCHEDULE})
 
 
-class ClaimAdmission:
-    """Decides about NodeClaims.
+class ClaimValidator:
+    """Checks that a new claim's slot is available and that its source and expiry time are allowed.
 
     Args:
-        slot: the slot of a namespace and name, None if there is none.
-        claims_of: every claim that names the slot of a namespace and name.
-        closed: why the slot of a namespace and name may not be claimed by its schedule now; None if it may.
-        manager_user: the user that the manager acts as; the only one that may create Adopt and Schedule claims.
-        now: the API server's time.
+        get_slot: Returns a slot by namespace and name, or None.
+        claims_of_slot: Returns the claims of a slot, given its namespace and name.
+        closed_reason: Returns why a slot's schedule does not allow claims now, or None if it does.
+        manager_user: The manager's user name. Only this user may create Adopt and Schedule claims.
+        now: Returns the API server's time.
     """
 
     def __init__(
         self,
-        slot: Callable[[str, str], Node | None],
-        claims_of: Callable[[str, str], Iterable[NodeClaim]],
-        closed: Callable[[str, str], Closed | None],
+        get_slot: Callable[[str, str], Node | None],
+        claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
+        closed_reason: Callable[[str, str], ClosedSchedule | None],
         manager_user: str,
         now: Callable[[], datetime],
     ) -> None:
-        self._slot = slot
-        self._claims_of = claims_of
-        self._closed = closed
+        self._get_slot = get_slot
+        self._claims_of_slot = claims_of_slot
+        self._closed_reason = closed_reason
         self._manager_user = manager_user
         self._now = now
 
     def __call__(self, request: AdmissionRequest) -> Decision:
-        """One review."""
+        """Validate an admission request."""
         if request.operation != "CREATE" or request.subresource:
             return allow()
         claim = request.decode(NodeClaim)
-        causes = [*self._slot_causes(claim), *self._caller_causes(claim, request.user), *self._time_causes(claim)]
+        causes = [*self._validate_slot(claim), *self._validate_call(claim, request.user), *self._validate_expiry(claim)]
         if not causes and request.user != self._manager_user:
-            causes += self._schedule_causes(claim)
-        warnings = [] if claim.spec.deadline_at else [NO_DEADLINE]
+            causes += self._validate_schedule(claim)
+        warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
         if causes:
-            return refuse(causes, warnings)
+            return reject(causes, warnings)
         return allow(*warnings)
 
-    def _slot_causes(self, claim: NodeClaim) -> Iterable[FieldCause]:
-        slot = self._slot(claim.namespace, claim.slot_name)
+    def _validate_slot(self, claim: NodeClaim) -> Iterable[FieldCause]:
+        slot = self._get_slot(claim.namespace, claim.slot_name)
         if slot is None:
             yield FieldCause(
                 "spec.slotRef",
@@ -73,10 +73,10 @@ class ClaimAdmission:
                 "FieldValueNotFound",
             )
             return
-        if slot.marked:
+        if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
-        for other in self._claims_of(claim.namespace, claim.slot_name):
-            if other.live and other.name != claim.name:
+        for other in self._claims_of_slot(claim.namespace, claim.slot_name):
+            if other.active and other.name != claim.name:
                 yield FieldCause(
                     "spec.slotRef",
                     f'Forbidden: slot "{slot.name}" already has the live NodeClaim "{other.name}" in phase '
@@ -85,27 +85,27 @@ class ClaimAdmission:
                 )
                 return
 
-    def _schedule_causes(self, claim: NodeClaim) -> Iterable[FieldCause]:
-        """The machine follows a clock: who wants it at another time has to say so."""
-        closed = self._closed(claim.namespace, claim.slot_name)
-        said = claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-        if closed is None or (said and not closed.killed):
+    def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
+        """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""
+        closed = self._closed_reason(claim.namespace, claim.slot_name)
+        forced = claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+        if closed is None or (forced and not closed.killed):
             return
-        way = "" if closed.killed else f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
-        text = f'Forbidden: slot "{claim.slot_name}" is not to be had: {closed.text}{way}'
+        hint = "" if closed.killed else f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
+        text = f'Forbidden: slot "{claim.slot_name}" is not to be had: {closed.message}{hint}'
         yield FieldCause("spec.slotRef", text, "FieldValueForbidden")
 
-    def _time_causes(self, claim: NodeClaim) -> Iterable[FieldCause]:
-        until, now = claim.spec.expires_at, self._now().replace(microsecond=0)
-        if until is not None and until <= now:
+    def _validate_expiry(self, claim: NodeClaim) -> Iterable[FieldCause]:
+        expires_at, now = claim.spec.expires_at, self._now().replace(microsecond=0)
+        if expires_at is not None and expires_at <= now:
             text = (
-                f'Invalid value: "{format_time(until)}": that is over, it is {format_time(now)} now: name an instant '
+                f'Invalid value: "{format_time(expires_at)}": that is over, it is {format_time(now)} now: name an instant '
                 "to come, or leave it out for a claim that lasts until it is withdrawn"
             )
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
 
-    def _caller_causes(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
-        if claim.spec.call in _OF_THE_MANAGER and user != self._manager_user:
+    def _validate_call(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
+        if claim.spec.call in _MANAGER_ONLY_CALLS and user != self._manager_user:
             yield FieldCause(
                 "spec.call",
                 'Forbidden: "Adopt" and "Schedule" are for the manager alone: use "Manual"',

@@ -1,4 +1,4 @@
-"""Admission of NodeReclaims: who may take a machine out of our hands."""
+"""Validates NodeReclaims on creation."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import NodeReclaim
-from homelab_autoscaler.runtime.reviews import SubjectAccessReview
+from homelab_autoscaler.runtime.client.reviews import SubjectAccessReview
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow, deny
-from homelab_autoscaler.webhook.refusal import refuse
+from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -16,34 +16,34 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.runtime import Client
 
-VERB = "reclaim"
+RECLAIM_VERB = "reclaim"
 
 
-class ReclaimAdmission:
-    """Decides about NodeReclaims.
+class ReclaimValidator:
+    """Checks that the slot exists and that the user has the `reclaim` verb on NodeReclaims.
 
     Args:
-        client: asks the API server about rights.
-        slot: the slot of a namespace and name, None if there is none.
-        manager_user: the user that the manager acts as.
+        client: Used to create SubjectAccessReviews.
+        get_slot: Returns a slot by namespace and name, or None.
+        manager_user: The manager's user name. It is exempt from the permission check.
     """
 
-    def __init__(self, client: Client, slot: Callable[[str, str], Node | None], manager_user: str) -> None:
+    def __init__(self, client: Client, get_slot: Callable[[str, str], Node | None], manager_user: str) -> None:
         self._client = client
-        self._slot = slot
+        self._get_slot = get_slot
         self._manager_user = manager_user
 
     def __call__(self, request: AdmissionRequest) -> Decision:
-        """One review."""
+        """Validate an admission request."""
         if request.operation != "CREATE" or request.subresource:
             return allow()
         reclaim = request.decode(NodeReclaim)
-        if self._slot(reclaim.namespace, reclaim.slot_name) is None:
+        if self._get_slot(reclaim.namespace, reclaim.slot_name) is None:
             text = f'Not found: "{reclaim.slot_name}" is no slot in namespace "{reclaim.namespace}"'
-            return refuse([FieldCause("spec.slotRef", text, "FieldValueNotFound")])
+            return reject([FieldCause("spec.slotRef", text, "FieldValueNotFound")])
         if request.user != self._manager_user and not self._may_reclaim(request, reclaim):
             return deny(
-                f'user "{request.user}" may not take machines back: grant verb "{VERB}" on "nodereclaims" '
+                f'user "{request.user}" may not take machines back: grant verb "{RECLAIM_VERB}" on "nodereclaims" '
                 f'({names.GROUP}) in namespace "{reclaim.namespace}"'
             )
         return allow()
@@ -56,7 +56,7 @@ class ReclaimAdmission:
                 "resourceAttributes": {
                     "group": names.GROUP,
                     "resource": "nodereclaims",
-                    "verb": VERB,
+                    "verb": RECLAIM_VERB,
                     "namespace": reclaim.namespace,
                     "name": reclaim.name,
                 },

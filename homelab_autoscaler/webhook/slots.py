@@ -1,4 +1,4 @@
-"""Admission of slots (Node) and pools (Group)."""
+"""Validates slots (Node) and pools (Group)."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.power import Sleep
-from homelab_autoscaler.pool_policy import never_ready, unknown_capacity
+from homelab_autoscaler.pool_policy import conflicting_taints, missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
-from homelab_autoscaler.schedule.machine_rules import pattern_faults, pattern_warnings
-from homelab_autoscaler.webhook.refusal import refuse
+from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
+from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -18,70 +18,79 @@ if TYPE_CHECKING:
     from homelab_autoscaler.pod_policy import PodPolicy
 
 
-class SlotAdmission:
-    """Decides about slots.
+class SlotValidator:
+    """Checks a slot's node name, taints, pod specs and process patterns.
 
     Args:
-        group_of: the Group of a namespace and name, if there is one.
-        slots_of_node: every slot that names a Kubernetes node.
-        claims_of: every claim that names the slot of a namespace and name.
-        policy: what pods of slots may name.
-        held: whether a NodeReclaim names the slot of a namespace and name.
+        get_group: Returns a Group by namespace and name, or None.
+        slots_of_node: Returns the slots that refer to a Kubernetes node name.
+        claims_of_slot: Returns the claims of a slot, given its namespace and name.
+        policy: Restricts what the pods of a slot may refer to.
+        is_reclaimed: Returns whether a slot has a NodeReclaim, given its namespace and name.
     """
 
     def __init__(
         self,
-        group_of: Callable[[str, str], Group | None],
+        get_group: Callable[[str, str], Group | None],
         slots_of_node: Callable[[str], Iterable[Node]],
-        claims_of: Callable[[str, str], Iterable[NodeClaim]],
+        claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
         policy: PodPolicy,
-        held: Callable[[str, str], bool],
+        is_reclaimed: Callable[[str, str], bool],
     ) -> None:
-        self._group_of = group_of
+        self._get_group = get_group
         self._slots_of_node = slots_of_node
-        self._claims_of = claims_of
+        self._claims_of_slot = claims_of_slot
         self._policy = policy
-        self._held = held
+        self._is_reclaimed = is_reclaimed
 
     def __call__(self, request: AdmissionRequest) -> Decision:
-        """One review."""
+        """Validate an admission request."""
         if request.operation not in {"CREATE", "UPDATE"} or request.subresource:
             return allow()
         slot = request.decode(Node)
-        if slot.marked:
+        if slot.deleting:
             return allow()
-        before = request.decode_old(Node) if request.operation == "UPDATE" else None
+        old = request.decode_old(Node) if request.operation == "UPDATE" else None
         causes = [
-            *self._node_name_causes(slot, before),
-            *self._taint_causes(slot, before),
-            *self._pod_causes(slot, before),
-            *self._pattern_causes(slot, before),
+            *self._validate_node_name(slot, old),
+            *self._validate_taints(slot, old),
+            *self._validate_pod_specs(slot, old),
+            *self._validate_process_patterns(slot, old),
         ]
         warnings = list(self._warnings(slot))
         if causes:
-            return refuse(causes, warnings)
+            return reject(causes, warnings)
         return allow(*warnings)
 
-    def _node_name_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
+    def _validate_node_name(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
         name = slot.spec.kubernetes_node_name
         path = "spec.kubernetesNodeName"
-        if before is not None and before.spec.kubernetes_node_name == name:
+        if old is not None and old.spec.kubernetes_node_name == name:
             return
-        if before is not None:
-            live = next((claim for claim in self._claims_of(slot.namespace, slot.name) if claim.live), None)
-            if live is not None:
+        if old is not None:
+            active_claim = next(
+                (claim for claim in self._claims_of_slot(slot.namespace, slot.name) if claim.active), None
+            )
+            if active_claim is not None:
                 yield FieldCause(
                     path,
-                    f'Forbidden: cannot change while NodeClaim "{live.name}" is live: end the claim first',
+                    f'Forbidden: cannot change while NodeClaim "{active_claim.name}" is live: end the claim first',
                     "FieldValueForbidden",
                 )
-            elif self._held(slot.namespace, slot.name):  # The reclaim would clear the other node.
+            elif self._is_reclaimed(
+                slot.namespace, slot.name
+            ):  # The reclaim would otherwise eject the pods from the new node.
                 text = (
                     f"Forbidden: cannot change while its owner has the machine: `homelab-autoscaler return {slot.name}`"
                 )
                 yield FieldCause(path, text, "FieldValueForbidden")
         other = next(
-            (o for o in self._slots_of_node(name) if (o.namespace, o.name) != (slot.namespace, slot.name)), None
+            (
+                candidate
+                for candidate in self._slots_of_node(name)
+                if (candidate.namespace, candidate.name) != (slot.namespace, slot.name)
+            ),
+            None,
         )
         if other is not None:
             yield FieldCause(
@@ -90,33 +99,33 @@ class SlotAdmission:
                 "FieldValueDuplicate",
             )
 
-    def _taint_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
-        group = self._group_of(slot.namespace, slot.group) if slot.group else None
+    def _validate_taints(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        group = self._get_group(slot.namespace, slot.group) if slot.group else None
         if group is None:
             return
-        known = set(never_ready(before, group)) if before is not None and before.group == slot.group else set()
-        for path, text in never_ready(slot, group):
-            if path.startswith("spec.") and (path, text) not in known:
+        old_violations = set(conflicting_taints(old, group)) if old is not None and old.group == slot.group else set()
+        for path, text in conflicting_taints(slot, group):
+            if path.startswith("spec.") and (path, text) not in old_violations:
                 yield FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
 
-    def _pod_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
-        """Only what this write brings in: a slot that was there before a policy must stay editable."""
-        known = set(self._policy.violations(before)) if before is not None else set()
+    def _validate_pod_specs(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        """Reject only new policy violations, so that a slot that predates the policy can still be edited."""
+        old_violations = set(self._policy.violations(old)) if old is not None else set()
         for path, text in self._policy.violations(slot):
-            if (path, text) not in known:
+            if (path, text) not in old_violations:
                 yield FieldCause(path, f"Forbidden: {text}", "FieldValueForbidden")
 
-    def _pattern_causes(self, slot: Node, before: Node | None) -> Iterable[FieldCause]:
-        known = set(before.spec.kill_if_commands) if before is not None else set()
-        for fault in pattern_faults(slot.spec.kill_if_commands):
-            if fault.value not in known:
-                yield FieldCause(fault.field, f"Invalid value: {fault.text}", "FieldValueInvalid")
+    def _validate_process_patterns(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        old_patterns = set(old.spec.kill_if_commands) if old is not None else set()
+        for error in validate_patterns(slot.spec.kill_if_commands):
+            if error.value not in old_patterns:
+                yield FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
 
     def _warnings(self, slot: Node) -> Iterable[str]:
         yield from pattern_warnings(slot.spec.kill_if_commands)
         if not slot.group:
             yield 'label "infra.homecluster.dev/group" is not set: the slot belongs to no pool until it is'
-        elif self._group_of(slot.namespace, slot.group) is None:
+        elif self._get_group(slot.namespace, slot.group) is None:
             yield f'Group "{slot.group}" is not in namespace "{slot.namespace}" yet: the slot waits for it'
         if slot.spec.power is not None and slot.spec.power.sleep is Sleep.KEEP_NODE:
             yield (
@@ -132,32 +141,32 @@ class SlotAdmission:
             yield f"{path}: {text}"
 
 
-class GroupAdmission:
-    """Refuses a Group that waits for what its slots put on their nodes, and warns of what it cannot do.
+class GroupValidator:
+    """Rejects a Group whose readiness taints conflict with its slots' taints, and warns about size and capacity.
 
     Args:
-        slots_of: every slot of the Group of a namespace and name.
+        slots_of_group: Returns the slots of a Group, given its namespace and name.
     """
 
-    def __init__(self, slots_of: Callable[[str, str], Iterable[Node]]) -> None:
-        self._slots_of = slots_of
+    def __init__(self, slots_of_group: Callable[[str, str], Iterable[Node]]) -> None:
+        self._slots_of_group = slots_of_group
 
     def __call__(self, request: AdmissionRequest) -> Decision:
-        """One review."""
+        """Validate an admission request."""
         if request.operation not in {"CREATE", "UPDATE"} or request.subresource:
             return allow()
         group = request.decode(Group)
-        before = request.decode_old(Group) if request.operation == "UPDATE" else None
-        slots = list(self._slots_of(group.namespace, group.name))
+        old = request.decode_old(Group) if request.operation == "UPDATE" else None
+        slots = list(self._slots_of_group(group.namespace, group.name))
         warnings = list(self._warnings(group, slots))
-        causes = [] if group.marked else list(self._taint_causes(group, before, slots))
-        return refuse(causes, warnings) if causes else allow(*warnings)
+        causes = [] if group.deleting else list(self._validate_taints(group, old, slots))
+        return reject(causes, warnings) if causes else allow(*warnings)
 
-    def _taint_causes(self, group: Group, before: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:
+    def _validate_taints(self, group: Group, old: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:
         for slot in slots:
-            known = set(never_ready(slot, before)) if before is not None else set()
-            for path, text in never_ready(slot, group):
-                if path.startswith("spec.") and (path, text) not in known:
+            old_violations = set(conflicting_taints(slot, old)) if old is not None else set()
+            for path, text in conflicting_taints(slot, group):
+                if path.startswith("spec.") and (path, text) not in old_violations:
                     yield FieldCause(
                         "spec.nodeReadinessTaints",
                         f'Invalid value: slot "{slot.name}" {path}: {text}',
@@ -167,6 +176,6 @@ class GroupAdmission:
     def _warnings(self, group: Group, slots: Sequence[Node]) -> Iterable[str]:
         if slots and group.spec.min_size > len(slots):
             yield f"spec.minSize is {group.spec.min_size}, but the pool has {len(slots)} slots: it cannot be reached"
-        unknown = unknown_capacity(group, slots)
-        if unknown:
-            yield unknown
+        capacity_warning = missing_capacity_message(group, slots)
+        if capacity_warning:
+            yield capacity_warning

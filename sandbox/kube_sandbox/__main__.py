@@ -1,4 +1,4 @@
-"""`python -m kube_sandbox`: the embedded control plane alone, until SIGTERM or Ctrl-C."""
+"""`python -m kube_sandbox` runs the embedded control plane until SIGTERM or Ctrl-C."""
 
 from __future__ import annotations
 
@@ -9,12 +9,11 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from kube_sandbox.apiserver import ApiServerOptions
-from kube_sandbox.attached import AttachedSimulators
-from kube_sandbox.controlplane import ControlPlaneOptions, serve, until_signalled
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, serve, stop_event_on_signal
+from kube_sandbox.cluster.simulators import AttachedSimulators, SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubeconfig import read_kubeconfig
 from kube_sandbox.kubelet.node_agent import NodeSpec
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.timings import Timings
 
 LIMITS: Final = """\
 What it is: a Kubernetes API for one computer, with controllers, a small scheduler, nodes whose pods exist only as
@@ -24,38 +23,38 @@ as you), no high availability, and it keeps nothing unless --data-dir is given.
 """
 
 
-def parser() -> argparse.ArgumentParser:
-    """The command line."""
-    found = argparse.ArgumentParser(
+def build_parser() -> argparse.ArgumentParser:
+    """Return the command-line parser."""
+    parser = argparse.ArgumentParser(
         prog="python -m kube_sandbox",
         description="Run the embedded control plane.",
         epilog=LIMITS,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    found.add_argument("--port", type=int, default=0, help="port of the API server (0: a free one)")
-    found.add_argument("--kubeconfig", type=Path, default=Path("sandbox.kubeconfig"), help="where to write it")
-    found.add_argument("--nodes", type=int, default=0, metavar="N", help="N nodes whose pods exist only as time")
-    found.add_argument("--data-dir", type=Path, metavar="DIR", help="keep objects here over a restart")
-    found.add_argument("--speed", type=float, default=1.0, help="20: delays of the cluster are 20 times shorter")
-    found.add_argument(
+    parser.add_argument("--port", type=int, default=0, help="port of the API server (0: a free one)")
+    parser.add_argument("--kubeconfig", type=Path, default=Path("sandbox.kubeconfig"), help="where to write it")
+    parser.add_argument("--nodes", type=int, default=0, metavar="N", help="N nodes whose pods exist only as time")
+    parser.add_argument("--data-dir", type=Path, metavar="DIR", help="keep objects here over a restart")
+    parser.add_argument("--speed", type=float, default=1.0, help="20: delays of the cluster are 20 times shorter")
+    parser.add_argument(
         "--attach",
         type=Path,
         metavar="KUBECONFIG",
         help="run no API server, but the rest for that one; add --no-controllers if it has some",
     )
-    found.add_argument("--rbac", action="store_true", help="evaluate roles for tokens and impersonated users")
-    found.add_argument("--token-file", type=Path, metavar="FILE", help='static tokens: token,user,uid,"group1,group2"')
-    found.add_argument("--no-controllers", action="store_true", help="run none of a cluster's controllers")
-    found.add_argument("--no-scheduler", action="store_true", help="leave pods without a node as they are")
-    found.add_argument("--no-host-node", action="store_true", help="run no pods as local processes")
-    return found
+    parser.add_argument("--rbac", action="store_true", help="evaluate roles for tokens and impersonated users")
+    parser.add_argument("--token-file", type=Path, metavar="FILE", help='static tokens: token,user,uid,"group1,group2"')
+    parser.add_argument("--no-controllers", action="store_true", help="run none of a cluster's controllers")
+    parser.add_argument("--no-scheduler", action="store_true", help="leave pods without a node as they are")
+    parser.add_argument("--no-host-node", action="store_true", help="run no pods as local processes")
+    return parser
 
 
-def options(arguments: argparse.Namespace) -> ControlPlaneOptions:
-    """Options from the command line.
+def options_from_arguments(arguments: argparse.Namespace) -> ControlPlaneOptions:
+    """Convert parsed arguments to control plane options.
 
     Raises:
-        ValueError: naming the option.
+        ValueError: An option has an invalid value.
     """
     simulators = SimulatorOptions(
         timings=Timings().scaled(arguments.speed),
@@ -71,28 +70,28 @@ def options(arguments: argparse.Namespace) -> ControlPlaneOptions:
 
 
 async def attach(kubeconfig: Path, options: SimulatorOptions, out: TextIO) -> None:
-    """Run the simulators against another cluster until SIGTERM or SIGINT.
+    """Run the simulators against an existing cluster until SIGTERM or SIGINT.
 
     Raises:
-        ValueError: the kubeconfig lacks something.
+        ValueError: The kubeconfig is unreadable or incomplete.
     """
-    ended = until_signalled()
+    stop = stop_event_on_signal()
     async with AttachedSimulators(read_kubeconfig(kubeconfig), options):
         out.write(f"attached to  {kubeconfig}\n")
         out.flush()
-        await ended.wait()
+        await stop.wait()
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the command line; returns the exit code."""
-    given = parser().parse_args(arguments)
+    """Run the command and return its exit code."""
+    parsed = build_parser().parse_args(arguments)
     try:
-        if given.attach is not None:
-            asyncio.run(attach(given.attach, options(given).simulators, sys.stdout))
+        if parsed.attach is not None:
+            asyncio.run(attach(parsed.attach, options_from_arguments(parsed).simulators, sys.stdout))
         else:
-            asyncio.run(serve(options(given), sys.stdout))
+            asyncio.run(serve(options_from_arguments(parsed), sys.stdout))
     except (ValueError, OSError) as error:
-        print(f"sandbox: {error}", file=sys.stderr)  # noqa: T201 - a command line
+        print(f"sandbox: {error}", file=sys.stderr)  # noqa: T201 - CLI output
         return 1
     return 0
 

@@ -1,7 +1,7 @@
-"""How parts of the sandbox talk to an API server: the embedded one in this process, or any other over HTTP.
+"""Asynchronous Kubernetes API clients.
 
-Simulators and controllers are written against `ApiClient`, so that each of them also runs against a real
-kube-apiserver.
+The simulated components depend only on `ApiClient`, so they work both with the embedded server in this process and with
+a real kube-apiserver over HTTP.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
 import aiohttp
 import orjson
 
-from kube_sandbox.kubeconfig import Context
-from kube_sandbox.status import ApiStatusError, failure
+from kube_sandbox.apimachinery.status import ApiStatusError, failure
+from kube_sandbox.kubeconfig import KubeconfigContext
 
 if TYPE_CHECKING:
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 MERGE_PATCH = "application/merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
@@ -34,11 +34,11 @@ Query = Mapping[str, str | int | bool | None]
 
 
 class ConnectionLostError(ConnectionError):
-    """No answer came. The request may or may not have been carried out: read back."""
+    """No response arrived. The request may have been applied, so read the object to find out."""
 
 
-async def unless_gone(call: Awaitable[T]) -> T | None:
-    """What a call of an ApiClient returns, or None if the object is not there."""
+async def ignore_not_found(call: Awaitable[T]) -> T | None:
+    """Await an API call and return its result, or None if the server responds with 404."""
     try:
         return await call
     except ApiStatusError as error:
@@ -48,13 +48,13 @@ async def unless_gone(call: Awaitable[T]) -> T | None:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
-    """What a server answered.
+class ApiResponse:
+    """An HTTP response from the API server.
 
     Attributes:
-        status: HTTP status.
-        headers: in order; names may repeat.
-        body: as it came.
+        status: The HTTP status code.
+        headers: Name and value pairs in their original order. A name may repeat.
+        body: The raw body.
     """
 
     status: int
@@ -62,17 +62,17 @@ class Answer:
     body: bytes
 
     def json(self) -> Any:
-        """The body as JSON."""
+        """Return the body parsed as JSON."""
         return orjson.loads(self.body)
 
     @property
     def text(self) -> str:
-        """The body as text."""
+        """The body decoded as text."""
         return self.body.decode(errors="replace")
 
 
 def encode_query(query: Query | None) -> dict[str, list[str]]:
-    """Query parameters as texts; None leaves a parameter out."""
+    """Convert query parameters to strings, omitting those that are None."""
     return {
         key: [str(value).lower() if isinstance(value, bool) else str(value)]
         for key, value in (query or {}).items()
@@ -81,7 +81,7 @@ def encode_query(query: Query | None) -> dict[str, list[str]]:
 
 
 class ApiClient(ABC):
-    """An asynchronous client of one API server, as one user. Paths are URL paths such as `/api/v1/nodes/n1`."""
+    """An asynchronous client for one API server and one user. Paths are URL paths such as `/api/v1/nodes/n1`."""
 
     @abstractmethod
     async def request(
@@ -94,103 +94,103 @@ class ApiClient(ABC):
         content_type: str = "application/json",
         accept: str = "application/json",
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
-        """Send one request; errors come back as answers.
+    ) -> ApiResponse:
+        """Send one request and return the response, even if it has an error status.
 
         Raises:
-            ConnectionLostError: no answer came.
+            ConnectionLostError: No response arrived.
         """
 
     @abstractmethod
     def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
-        """The lines of a watch."""
+        """Open a watch and yield the lines of its response."""
 
     @staticmethod
-    def raise_for(answer: Answer) -> NoReturn:
-        """Raise the failure that an answer tells of.
+    def raise_api_error(response: ApiResponse) -> NoReturn:
+        """Raise the error that a failed response describes.
 
         Raises:
-            ApiStatusError: always.
+            ApiStatusError: Always.
         """
         try:
-            status = answer.json()
+            status = response.json()
         except orjson.JSONDecodeError:
             status = None
         if not isinstance(status, dict) or status.get("kind") != "Status" or "code" not in status:
-            raise failure(answer.status, "", answer.text[:300])
+            raise failure(response.status, "", response.text[:300])
         raise ApiStatusError(status)
 
-    async def _object(self, method: str, path: str, **options: Any) -> JsonObject:
-        answer = await self.request(method, path, **options)
-        if answer.status >= 400:
-            self.raise_for(answer)
-        found: JsonObject = answer.json()
-        return found
+    async def _request_object(self, method: str, path: str, **options: Any) -> JsonObject:
+        response = await self.request(method, path, **options)
+        if response.status >= 400:
+            self.raise_api_error(response)
+        body: JsonObject = response.json()
+        return body
 
     async def get(self, path: str, **query: str | int | bool | None) -> JsonObject:
-        """Read an object.
+        """Get an object.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
-        return await self._object("GET", path, query=query)
+        return await self._request_object("GET", path, query=query)
 
     async def list(self, path: str, **query: str | int | bool | None) -> JsonObject:
-        """Read a list; items of built-in kinds come without kind and apiVersion.
+        """List a collection. Items of built-in kinds have no `kind` and `apiVersion`.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
-        return await self._object("GET", path, query=query)
+        return await self._request_object("GET", path, query=query)
 
     async def create(self, path: str, body: JsonObject, **query: str | int | bool | None) -> JsonObject:
-        """POST to a collection or an action.
+        """POST a body to a collection or to a subresource such as `eviction`.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
-        return await self._object("POST", path, body=body, query=query)
+        return await self._request_object("POST", path, body=body, query=query)
 
     async def update(self, path: str, body: JsonObject, **query: str | int | bool | None) -> JsonObject:
-        """PUT an object.
+        """Replace an object with PUT.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
-        return await self._object("PUT", path, body=body, query=query)
+        return await self._request_object("PUT", path, body=body, query=query)
 
     async def patch(
         self, path: str, body: Any, content_type: str = MERGE_PATCH, **query: str | int | bool | None
     ) -> JsonObject:
-        """Patch an object; merge patch unless told otherwise.
+        """Patch an object, with a JSON merge patch by default.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
-        return await self._object("PATCH", path, body=body, content_type=content_type, query=query)
+        return await self._request_object("PATCH", path, body=body, content_type=content_type, query=query)
 
     async def delete(
         self, path: str, options: JsonObject | None = None, **query: str | int | bool | None
     ) -> JsonObject:
-        """Delete an object or a collection; `options` is the body of DeleteOptions.
+        """Delete an object or a collection. `options` holds the fields of DeleteOptions.
 
         Raises:
-            ApiStatusError: whatever the server refuses with.
+            ApiStatusError: The server returned an error.
         """
         body = None if options is None else {"kind": "DeleteOptions", "apiVersion": "v1", **options}
-        return await self._object("DELETE", path, body=body, query=query)
+        return await self._request_object("DELETE", path, body=body, query=query)
 
     async def watch(
         self, path: str, *, resource_version: str | None = None, query: Query | None = None
     ) -> AsyncIterator[JsonObject]:
-        """The events of a collection: `{"type": …, "object": …}`.
+        """Watch a collection and yield events of the form `{"type": ..., "object": ...}`.
 
-        The stream ends when the server ends it; an ERROR event (410 after a gap) is yielded like any other. Close the
-        iterator to stop early.
+        The iterator ends when the server closes the watch. Close the iterator to stop earlier. An ERROR event, such as
+        410 for an expired resourceVersion, is yielded like any other event.
 
         Raises:
-            ApiStatusError: the watch was refused.
-            ConnectionLostError: the connection broke.
+            ApiStatusError: The server denied the watch.
+            ConnectionLostError: The connection broke.
         """
         parameters: dict[str, str | int | bool | None] = {"watch": True, **(query or {})}
         if resource_version is not None:
@@ -208,7 +208,7 @@ class ApiClient(ABC):
 
 
 class HttpClient(ApiClient):
-    """An ApiClient over HTTP, set up from a kubeconfig. Use as an asynchronous context manager, or call `close`."""
+    """An `ApiClient` over HTTP. Use it as an asynchronous context manager, or call `close`."""
 
     def __init__(
         self,
@@ -225,29 +225,28 @@ class HttpClient(ApiClient):
 
     @classmethod
     def from_kubeconfig(cls, config: JsonObject) -> HttpClient:
-        """A client for a kubeconfig's current context.
+        """Create a client for the current context of a kubeconfig.
 
-        Tokens, client certificates, CA data and impersonation are understood; plugins that log in are not.
+        Tokens, client certificates, CA data and impersonation are supported. Credential plugins are not.
 
         Raises:
-            ValueError: naming what the kubeconfig lacks, or what is not understood.
+            ValueError: The kubeconfig is incomplete or uses a credential plugin.
         """
-        context = Context.of(config)
+        context = KubeconfigContext.from_kubeconfig(config)
         cluster, user = context.cluster, context.user
         for plugin in ("exec", "auth-provider"):
             if plugin in user:
                 raise ValueError(f"kubeconfig: its user logs in with {plugin!r}, which is not understood: use a token")
         headers = [("Impersonate-User", user["as"])] if user.get("as") else []
         headers += [("Impersonate-Group", group) for group in user.get("as-groups") or []]
-        tls = _tls(cluster, user) if cluster.get("server", "").startswith("https") else None
+        tls = _tls_context(cluster, user) if cluster.get("server", "").startswith("https") else None
         return cls(cluster["server"], token=user.get("token", ""), tls=tls, headers=headers)
 
     async def __aenter__(self) -> Self:
-        """Nothing to open: connections are made when needed."""
+        """Return the client. Connections are opened on first use."""
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        """Close."""
         await self.close()
 
     async def close(self) -> None:
@@ -256,7 +255,7 @@ class HttpClient(ApiClient):
             await self._session.close()
             self._session = None
 
-    def _connection(self) -> aiohttp.ClientSession:
+    def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
             connector = aiohttp.TCPConnector(ssl=self._tls if self._tls is not None else True, limit=0)
             timeout = aiohttp.ClientTimeout(total=None, connect=10, sock_read=None)
@@ -273,28 +272,28 @@ class HttpClient(ApiClient):
         content_type: str = "application/json",
         accept: str = "application/json",
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
-        """Send one request; errors come back as answers.
+    ) -> ApiResponse:
+        """Send one request and return the response, even if it has an error status.
 
         Raises:
-            ConnectionLostError: no answer came within a minute, or the connection broke.
+            ConnectionLostError: No response arrived within a minute, or the connection broke.
         """
         data = None if body is None else body if isinstance(body, bytes) else orjson.dumps(body)
-        sent = {"Accept": accept, "User-Agent": "kube-sandbox/1", **(headers or {})}
+        request_headers = {"Accept": accept, "User-Agent": "kube-sandbox/1", **(headers or {})}
         if data is not None:
-            sent["Content-Type"] = content_type
+            request_headers["Content-Type"] = content_type
         parameters = [(key, value) for key, values in encode_query(query).items() for value in values]
         try:
-            async with self._connection().request(
+            async with self._get_session().request(
                 method,
                 self._url + path,
                 params=parameters,
                 data=data,
-                headers=sent,
+                headers=request_headers,
                 timeout=aiohttp.ClientTimeout(total=60),
             ) as response:
                 raw = await response.read()
-                return Answer(response.status, tuple(response.headers.items()), raw)
+                return ApiResponse(response.status, tuple(response.headers.items()), raw)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionLostError(f"{method} {path}: {error!r}") from error
 
@@ -302,27 +301,29 @@ class HttpClient(ApiClient):
         parameters = [(key, value) for key, values in encode_query(query).items() for value in values]
         headers = {"Accept": "application/json", "User-Agent": "kube-sandbox/1"}
         try:
-            async with self._connection().get(self._url + path, params=parameters, headers=headers) as response:
+            async with self._get_session().get(self._url + path, params=parameters, headers=headers) as response:
                 if response.status >= 400:
-                    self.raise_for(Answer(response.status, tuple(response.headers.items()), await response.read()))
-                rest = b""
+                    self.raise_api_error(
+                        ApiResponse(response.status, tuple(response.headers.items()), await response.read())
+                    )
+                partial_line = b""
                 async for chunk in response.content.iter_any():
-                    *lines, rest = (rest + chunk).split(b"\n")
+                    *lines, partial_line = (partial_line + chunk).split(b"\n")
                     for line in lines:
                         yield line
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionLostError(f"watch {path}: {error!r}") from error
 
 
-def _tls(cluster: JsonObject, user: JsonObject) -> ssl.SSLContext:
-    ca = _data(cluster, "certificate-authority")
+def _tls_context(cluster: JsonObject, user: JsonObject) -> ssl.SSLContext:
+    ca = _decode_data_field(cluster, "certificate-authority")
     context = ssl.create_default_context(cadata=ca.decode() if ca else None)
     if cluster.get("insecure-skip-tls-verify"):
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-    certificate, key = _data(user, "client-certificate"), _data(user, "client-key")
+    certificate, key = _decode_data_field(user, "client-certificate"), _decode_data_field(user, "client-key")
     if certificate and key:
-        # The ssl module reads key pairs from files only.
+        # The ssl module can only load a key pair from a file.
         with tempfile.TemporaryDirectory() as folder:
             pair = Path(folder, "pair.pem")
             pair.touch(mode=0o600)
@@ -331,5 +332,5 @@ def _tls(cluster: JsonObject, user: JsonObject) -> ssl.SSLContext:
     return context
 
 
-def _data(section: JsonObject, name: str) -> bytes:
+def _decode_data_field(section: JsonObject, name: str) -> bytes:
     return base64.b64decode(section.get(f"{name}-data") or b"")

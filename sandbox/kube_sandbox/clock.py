@@ -1,9 +1,11 @@
-"""The clock of the sandbox: one source of time for everything that runs on its asyncio loop.
+"""Clocks for the sandbox. Everything on the sandbox's asyncio loop reads time from one of them.
 
-`SystemSandboxClock` is the machine's own time. `ManualSandboxClock` stands still until it is advanced, so that an
-hour of a cluster's life fits into a test. `LeapSandboxClock` goes by itself and can be advanced as well, for tests of
-programs that live on real time. Only waits that the *cluster* makes (grace periods, TTLs, lease renewals) go through
-this clock; a client's own limits, such as the `timeoutSeconds` of its watch, are real time.
+* `SystemSandboxClock` uses real time.
+* `ManualSandboxClock` moves only when it is advanced, so a test can simulate an hour instantly.
+* `LeapSandboxClock` follows real time and can also be advanced, for testing programs that run in real time.
+
+Only the cluster's own delays use these clocks, such as grace periods, TTLs and Lease renewals. A client's limits, such
+as the `timeoutSeconds` of a watch, use real time.
 """
 
 from __future__ import annotations
@@ -17,62 +19,62 @@ from typing import Protocol
 
 
 class SandboxClock(Protocol):
-    """Time as the sandbox sees it."""
+    """The source of time for the sandbox."""
 
     def now(self) -> datetime:
-        """The present instant, aware, in UTC."""
+        """Return the current time as a timezone-aware UTC datetime."""
         ...
 
     def monotonic(self) -> float:
-        """Seconds that never go backwards; only differences mean something."""
+        """Return monotonic time in seconds. Only differences are meaningful."""
         ...
 
-    def set(self, instant: datetime) -> None:
-        """Put the wall clock to an instant. Nothing is woken or delayed by it: monotonic time goes on as before."""
+    def set(self, when: datetime) -> None:
+        """Set the wall clock. Monotonic time and sleeping tasks are not affected."""
         ...
 
     async def sleep(self, seconds: float) -> None:
-        """Wait until that much sandbox time has passed; zero or less only yields to other tasks."""
+        """Wait for `seconds` of sandbox time. Zero or less only yields to other tasks."""
         ...
 
 
 class SystemSandboxClock:
-    """Real time, and the machine's own wall clock until it is set."""
+    """A clock that follows real time. Its wall clock can be offset with `set`."""
 
     def __init__(self) -> None:
-        self._ahead = timedelta()
+        self._wall_offset = timedelta()
 
     def now(self) -> datetime:
-        """The machine's present time, or what it was set to and the time since."""
-        return datetime.now(UTC) + self._ahead
+        """Return the system time plus the offset from `set`."""
+        return datetime.now(UTC) + self._wall_offset
 
-    def set(self, instant: datetime) -> None:
-        """See SandboxClock."""
-        self._ahead = instant - datetime.now(UTC)
+    def set(self, when: datetime) -> None:
+        """Set the wall clock, which keeps running from that time."""
+        self._wall_offset = when - datetime.now(UTC)
 
     def monotonic(self) -> float:
-        """The machine's monotonic clock."""
+        """Return the system's monotonic time."""
         return time.monotonic()
 
     async def sleep(self, seconds: float) -> None:
-        """Sleep on the loop."""
+        """Sleep in real time."""
         await asyncio.sleep(max(0.0, seconds))
 
 
-# How many turns of the loop tasks get to react before time moves on. Enough for chains of in-process calls.
-_SETTLE_TURNS = 20
+# The most event loop iterations that tasks get before time advances. Enough for chains of in-process calls.
+_MAX_SETTLE_ITERATIONS = 20
 
 
-async def _settle() -> None:
-    for _ in range(_SETTLE_TURNS):
+async def _wait_until_idle() -> None:
+    for _ in range(_MAX_SETTLE_ITERATIONS):
         await asyncio.sleep(0)
 
 
 class ManualSandboxClock:
-    """Time that moves only when told.
+    """A clock that moves only when `advance` is called.
 
-    Sleepers wake in the order of their deadlines, each at exactly its own instant: a task that sleeps ten times one
-    second inside one `advance(10)` is woken ten times. Use from the loop's own thread.
+    Sleeping tasks wake in deadline order, each at exactly its deadline. For example, a task that sleeps for one second
+    in a loop wakes ten times during `advance(10)`. Use it only from the event loop's thread.
     """
 
     def __init__(self, start: datetime | None = None) -> None:
@@ -82,15 +84,15 @@ class ManualSandboxClock:
         self._sleepers: list[tuple[float, int, asyncio.Future[None]]] = []
 
     def now(self) -> datetime:
-        """The instant that the clock shows."""
+        """Return the simulated wall clock time."""
         return self._now
 
     def monotonic(self) -> float:
-        """Seconds that the clock was advanced since it was made."""
+        """Return the total number of seconds that the clock has been advanced."""
         return self._elapsed
 
     async def sleep(self, seconds: float) -> None:
-        """Wait for the clock to be advanced that far."""
+        """Wait until the clock has been advanced by `seconds`."""
         if seconds <= 0:
             await asyncio.sleep(0)
             return
@@ -98,22 +100,22 @@ class ManualSandboxClock:
         heapq.heappush(self._sleepers, (self._elapsed + seconds, next(self._sequence), future))
         await future
 
-    def set(self, instant: datetime) -> None:
-        """See SandboxClock."""
-        self._now = instant
+    def set(self, when: datetime) -> None:
+        """Set the wall clock without waking any task."""
+        self._now = when
 
     async def advance(self, seconds: float) -> None:
-        """Let sandbox time pass, waking every sleeper at its instant and letting it run before time goes on."""
+        """Advance the clock. Each sleeping task wakes at its deadline and runs before time moves further."""
         end = self._elapsed + seconds
-        await _settle()
+        await _wait_until_idle()
         while self._sleepers and self._sleepers[0][0] <= end:
             deadline, _, future = heapq.heappop(self._sleepers)
             self._move_to(deadline)
             if not future.done():
                 future.set_result(None)
-                await _settle()
+                await _wait_until_idle()
         self._move_to(end)
-        await _settle()
+        await _wait_until_idle()
 
     def _move_to(self, elapsed: float) -> None:
         if elapsed > self._elapsed:
@@ -122,71 +124,71 @@ class ManualSandboxClock:
 
 
 class LeapSandboxClock:
-    """Real time that can be moved ahead: what would have happened on the way happens, in its order.
+    """A clock that follows real time and can also skip ahead. Skipped timers fire in order.
 
-    Use from one loop only, and from its own thread.
+    Use it with one event loop, and only from that loop's thread.
     """
 
     def __init__(self) -> None:
-        self._ahead = 0.0
-        self._shown_ahead = 0.0
+        self._skipped = 0.0
+        self._wall_offset = 0.0
         self._sequence = itertools.count()
         self._sleepers: list[tuple[float, int, asyncio.Future[None]]] = []
-        self._alarm: asyncio.TimerHandle | None = None
+        self._timer: asyncio.TimerHandle | None = None
 
     def now(self) -> datetime:
-        """The machine's present time, and how far the clock was moved since it was last put right."""
-        return datetime.now(UTC) + timedelta(seconds=self._shown_ahead)
+        """Return the system time plus the offset accumulated since `reset_wall_clock`."""
+        return datetime.now(UTC) + timedelta(seconds=self._wall_offset)
 
     def monotonic(self) -> float:
-        """The machine's monotonic clock and everything that was ever skipped."""
-        return time.monotonic() + self._ahead
+        """Return the system's monotonic time plus all skipped time."""
+        return time.monotonic() + self._skipped
 
     async def sleep(self, seconds: float) -> None:
-        """Wait until so much time has passed or was skipped."""
+        """Wait until `seconds` have passed or have been skipped."""
         if seconds <= 0:
             await asyncio.sleep(0)
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._sleepers, (self.monotonic() + seconds, next(self._sequence), future))
-        self._set_alarm()
+        self._schedule_timer()
         await future
 
     async def advance(self, seconds: float) -> None:
-        """Skip so much time, waking every sleeper at its instant and letting it run before time goes on."""
+        """Skip ahead. Each sleeping task wakes at its deadline and runs before time moves further."""
         end = self.monotonic() + seconds
-        await _settle()
+        await _wait_until_idle()
         while self._sleepers and self._sleepers[0][0] <= end:
             self._skip_to(self._sleepers[0][0])
-            self._wake()
-            await _settle()
+            self._wake_due_sleepers()
+            await _wait_until_idle()
         self._skip_to(end)
-        self._set_alarm()
+        self._schedule_timer()
 
-    def set(self, instant: datetime) -> None:
-        """See SandboxClock."""
-        self._shown_ahead = (instant - datetime.now(UTC)).total_seconds()
+    def set(self, when: datetime) -> None:
+        """Set the wall clock, which keeps running from that time."""
+        self._wall_offset = (when - datetime.now(UTC)).total_seconds()
 
-    def put_right(self) -> None:
-        """Show the machine's own time again, as a wall clock that is corrected: nothing is woken or delayed by it."""
-        self._shown_ahead = 0.0
+    def reset_wall_clock(self) -> None:
+        """Reset the wall clock to the system time. Monotonic time and sleeping tasks are not affected."""
+        self._wall_offset = 0.0
 
-    def _skip_to(self, instant: float) -> None:
-        skipped = max(0.0, instant - self.monotonic())
-        self._ahead += skipped
-        self._shown_ahead += skipped
+    def _skip_to(self, deadline: float) -> None:
+        skipped = max(0.0, deadline - self.monotonic())
+        self._skipped += skipped
+        self._wall_offset += skipped
 
-    def _wake(self) -> None:
+    def _wake_due_sleepers(self) -> None:
         while self._sleepers and self._sleepers[0][0] <= self.monotonic():
             _, _, future = heapq.heappop(self._sleepers)
             if not future.done():
                 future.set_result(None)
-        self._set_alarm()
+        self._schedule_timer()
 
-    def _set_alarm(self) -> None:
-        if self._alarm is not None:
-            self._alarm.cancel()
-            self._alarm = None
+    def _schedule_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
         if self._sleepers:
             wait = max(0.0, self._sleepers[0][0] - self.monotonic())
-            self._alarm = asyncio.get_running_loop().call_later(wait, self._wake)
+            self._timer = asyncio.get_running_loop().call_later(wait, self._wake_due_sleepers)

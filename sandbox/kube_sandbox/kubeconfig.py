@@ -1,4 +1,4 @@
-"""Kubeconfigs: read from files, reduced to what one client needs, and made for other users."""
+"""Reads kubeconfig files, extracts the current context and derives kubeconfigs for other users."""
 
 from __future__ import annotations
 
@@ -10,37 +10,37 @@ from typing import TYPE_CHECKING, Any, Final, Self
 import yaml
 
 if TYPE_CHECKING:
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
-_FILES: Final = ("certificate-authority", "client-certificate", "client-key")
-_NAME: Final = "sandbox"
+_FILE_FIELDS: Final = ("certificate-authority", "client-certificate", "client-key")
+_CONTEXT_NAME: Final = "sandbox"
 
 
 def read_kubeconfig(path: Path) -> JsonObject:
-    """A kubeconfig from a file.
+    """Read and parse a kubeconfig file.
 
     Raises:
-        ValueError: it cannot be read or understood; the message names the file.
+        ValueError: The file is unreadable or is not a kubeconfig.
     """
     try:
-        found: Any = yaml.safe_load(path.read_text(encoding="utf-8"))
+        config: Any = yaml.safe_load(path.read_text(encoding="utf-8"))
     except OSError as error:
         raise ValueError(f"{path}: {error.strerror or error}") from None
     except yaml.YAMLError as error:
         raise ValueError(f"{path}: not YAML: {error}") from None
-    if not isinstance(found, dict):
-        raise ValueError(f"{path}: not a kubeconfig")  # noqa: TRY004 - one error for bad input
-    return found
+    if not isinstance(config, dict):
+        raise ValueError(f"{path}: not a kubeconfig")  # noqa: TRY004 - all invalid input raises ValueError
+    return config
 
 
 @dataclass(frozen=True, slots=True)
-class Context:
-    """The current context of a kubeconfig, with the content of the files that it names.
+class KubeconfigContext:
+    """The current context of a kubeconfig, with all referenced files inlined.
 
     Attributes:
-        cluster: `server`, `certificate-authority-data` and so on.
-        user: `token`, `client-certificate-data` and so on; empty for nobody in particular.
-        namespace: What clients use when they name none.
+        cluster: The cluster entry, with keys such as `server` and `certificate-authority-data`.
+        user: The user entry, with keys such as `token` and `client-certificate-data`. Empty for anonymous access.
+        namespace: The default namespace for clients.
     """
 
     cluster: JsonObject
@@ -48,15 +48,15 @@ class Context:
     namespace: str = "default"
 
     @classmethod
-    def of(cls, config: JsonObject, folder: Path = Path()) -> Self:
-        """Find it.
+    def from_kubeconfig(cls, config: JsonObject, folder: Path = Path()) -> Self:
+        """Extract the current context from a kubeconfig.
 
         Args:
-            config: A kubeconfig.
-            folder: Where the files are that it names by a relative path: its own folder.
+            config: The parsed kubeconfig.
+            folder: The kubeconfig's directory, against which relative file paths are resolved.
 
         Raises:
-            ValueError: naming what the kubeconfig lacks, or the file that cannot be read.
+            ValueError: The kubeconfig is incomplete, or a referenced file is unreadable.
         """
         contexts = {item["name"]: item["context"] for item in config.get("contexts") or []}
         current = config.get("current-context", "")
@@ -69,34 +69,34 @@ class Context:
             raise ValueError(f"kubeconfig: context {current!r} names cluster {name!r}, which is not defined")
         user = users.get(contexts[current].get("user", ""), {})
         namespace = contexts[current].get("namespace") or "default"
-        return cls(_inline(clusters[name], folder), _inline(user, folder), namespace)
+        return cls(_inline_files(clusters[name], folder), _inline_files(user, folder), namespace)
 
-    def acting_as(self, user: str, groups: tuple[str, ...] = ()) -> Self:
-        """The same login, which asks to be treated as another user: it needs the right to impersonate."""
+    def impersonating(self, user: str, groups: tuple[str, ...] = ()) -> Self:
+        """Return a copy that impersonates another user. The credentials need permission to impersonate."""
         return replace(self, user={**self.user, "as": user, **({"as-groups": list(groups)} if groups else {})})
 
     def to_json(self) -> JsonObject:
-        """A kubeconfig with this context alone."""
-        context = {"cluster": _NAME, "user": _NAME, "namespace": self.namespace}
+        """Return a kubeconfig that contains only this context."""
+        context = {"cluster": _CONTEXT_NAME, "user": _CONTEXT_NAME, "namespace": self.namespace}
         return {
             "apiVersion": "v1",
             "kind": "Config",
-            "clusters": [{"name": _NAME, "cluster": self.cluster}],
-            "users": [{"name": _NAME, "user": self.user}],
-            "contexts": [{"name": _NAME, "context": context}],
-            "current-context": _NAME,
+            "clusters": [{"name": _CONTEXT_NAME, "cluster": self.cluster}],
+            "users": [{"name": _CONTEXT_NAME, "user": self.user}],
+            "contexts": [{"name": _CONTEXT_NAME, "context": context}],
+            "current-context": _CONTEXT_NAME,
         }
 
 
-def _inline(section: JsonObject, folder: Path) -> JsonObject:
-    """A cluster or user with the content of its files in place of their names."""
-    found = {key: value for key, value in section.items() if key not in (*_FILES, "tokenFile")}
+def _inline_files(section: JsonObject, folder: Path) -> JsonObject:
+    """Return a cluster or user entry with file paths replaced by the files' contents."""
+    inlined = {key: value for key, value in section.items() if key not in (*_FILE_FIELDS, "tokenFile")}
     try:
-        for name in _FILES:
+        for name in _FILE_FIELDS:
             if section.get(name) and not section.get(f"{name}-data"):
-                found[f"{name}-data"] = base64.b64encode((folder / section[name]).read_bytes()).decode()
+                inlined[f"{name}-data"] = base64.b64encode((folder / section[name]).read_bytes()).decode()
         if section.get("tokenFile") and not section.get("token"):
-            found["token"] = (folder / section["tokenFile"]).read_text(encoding="utf-8").strip()
+            inlined["token"] = (folder / section["tokenFile"]).read_text(encoding="utf-8").strip()
     except OSError as error:
         raise ValueError(f"kubeconfig: {error.filename}: {error.strerror or error}") from None
-    return found
+    return inlined

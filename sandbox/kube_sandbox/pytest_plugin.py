@@ -1,10 +1,10 @@
-"""Fixtures for tests of whatever talks to Kubernetes. pytest finds them by itself where kube-sandbox is installed.
+"""pytest fixtures for testing Kubernetes clients. pytest loads them automatically if kube-sandbox is installed.
 
-`control_plane` is an API server for the whole session: embedded, or a real one. `cluster` is the same one with
-controllers and nodes beside it. `docs/test-your-own-operator.md` shows each of them.
+`control_plane` is a session-scoped API server, either embedded or real. `cluster` adds controllers and nodes to it. See
+docs/test-your-own-operator.md.
 """
 
-# This module is loaded by every pytest of its environment: all that costs time is imported by the fixtures.
+# Every pytest run in the environment loads this module, so slow imports are deferred to the fixtures.
 from __future__ import annotations
 
 import contextlib
@@ -16,121 +16,128 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from kube_sandbox.testing.injection import FaultInjection
-    from kube_sandbox.testing.plane import ControlPlane
-    from kube_sandbox.testing.running import RunningApiServer
-    from kube_sandbox.testing.skipping import ClusterClock
-    from kube_sandbox.testing.written import WrittenSince
+    from kube_sandbox.testing.api_server import RunningApiServer
+    from kube_sandbox.testing.base import ControlPlane
+    from kube_sandbox.testing.fixtures import ClusterClock, FaultInjection, WriteLogView
 
-EMBEDDED_ONLY = frozenset({"faults", "write_log", "cluster_clock"})
-MARKER = "any_control_plane"
-SINCE = "kubernetes_since"
+EMBEDDED_ONLY_FIXTURES = frozenset({"faults", "write_log", "cluster_clock"})
+ANY_CONTROL_PLANE_MARKER = "any_control_plane"
+SINCE_MARKER = "kubernetes_since"
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the markers known."""
+    """Register the markers."""
     config.addinivalue_line(
-        "markers", f"{MARKER}: uses control_plane and nothing that only the embedded one has (set by itself)"
+        "markers",
+        f"{ANY_CONTROL_PLANE_MARKER}: uses control_plane and nothing that only the embedded one has (set by itself)",
     )
-    config.addinivalue_line("markers", f'{SINCE}("1.31"): holds from that release on, and is skipped on older ones')
+    config.addinivalue_line(
+        "markers", f'{SINCE_MARKER}("1.31"): holds from that release on, and is skipped on older ones'
+    )
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the tests that can be sent to a real control plane, before `-m` chooses by marks."""
+    """Mark the tests that can run on a real control plane. This must happen before `-m` selects tests."""
     for item in items:
         used = set(getattr(item, "fixturenames", ()))
-        if "control_plane" in used and not used & EMBEDDED_ONLY:
-            item.add_marker(MARKER)
-        if isinstance(item, pytest.Function) and item.get_closest_marker(SINCE) and "_new_enough" not in used:
-            # Before all others: what they set up may be just what an older server refuses.
-            item.fixturenames.insert(0, "_new_enough")
+        if "control_plane" in used and not used & EMBEDDED_ONLY_FIXTURES:
+            item.add_marker(ANY_CONTROL_PLANE_MARKER)
+        if (
+            isinstance(item, pytest.Function)
+            and item.get_closest_marker(SINCE_MARKER)
+            and "_skip_on_older_kubernetes" not in used
+        ):
+            # Check the version first, because an older server may reject what other fixtures create.
+            item.fixturenames.insert(0, "_skip_on_older_kubernetes")
 
 
 @pytest.fixture
-def _new_enough(request: pytest.FixtureRequest, control_plane: ControlPlane) -> None:
-    for mark in request.node.iter_markers(SINCE):
+def _skip_on_older_kubernetes(request: pytest.FixtureRequest, control_plane: ControlPlane) -> None:
+    for mark in request.node.iter_markers(SINCE_MARKER):
         match mark.args:
             case [str(release)] if re.fullmatch(r"1\.\d+", release):
                 if control_plane.minor < int(release.removeprefix("1.")):
                     pytest.skip(f"holds from Kubernetes {release} on, and this is 1.{control_plane.minor}")
             case _:
-                pytest.fail(f'{SINCE} got {mark.args}: give one release as a string, such as "1.31"', pytrace=False)
+                pytest.fail(
+                    f'{SINCE_MARKER} got {mark.args}: give one release as a string, such as "1.31"', pytrace=False
+                )
 
 
 @pytest.fixture(scope="session")
 def control_plane() -> Iterator[ControlPlane]:
-    """An API server, shared by the tests of a session: use namespaces and names of your own.
+    """Provide an API server that all tests of the session share. Use unique namespaces and names.
 
-    Embedded; with KUBEBUILDER_ASSETS (a directory with etcd and kube-apiserver) a real one; with SANDBOX_KUBECONFIG
-    (a file) a cluster that runs already.
+    The server is embedded by default. Set KUBEBUILDER_ASSETS to a directory with etcd and kube-apiserver to start a
+    real one, or set SANDBOX_KUBECONFIG to the kubeconfig file of an existing cluster.
     """
-    from kube_sandbox.status import ApiStatusError  # noqa: PLC0415
-    from kube_sandbox.testing.control_plane import control_plane as chosen  # noqa: PLC0415
+    from kube_sandbox.apimachinery.status import ApiStatusError  # noqa: PLC0415
+    from kube_sandbox.testing.backends import control_plane_from_env  # noqa: PLC0415
 
     with contextlib.ExitStack() as stack:
         try:
-            plane, why = stack.enter_context(chosen()), ""
+            plane, message = stack.enter_context(control_plane_from_env()), ""
         except (ValueError, RuntimeError, OSError, ApiStatusError) as error:
-            plane, why = None, str(error)
+            plane, message = None, str(error)
         if plane is None:
-            pytest.fail(f"no control plane: {why}", pytrace=False)
+            pytest.fail(f"no control plane: {message}", pytrace=False)
         yield plane
 
 
 @pytest.fixture
 def namespace(control_plane: ControlPlane) -> Iterator[str]:
-    """The name of a new namespace, which goes with the test and takes everything in it along."""
+    """Provide the name of a new namespace, which is deleted with all its contents after the test."""
     with control_plane.namespace() as name:
         yield name
 
 
 @pytest.fixture
 def cluster(control_plane: ControlPlane) -> Iterator[ControlPlane]:
-    """The control plane with controllers, a scheduler and two nodes beside it while the test runs.
+    """Provide the control plane with controllers, a scheduler and two nodes running for the test.
 
-    Their pods exist only as time: they start, get ready and stop, and those of Jobs succeed. No command is run.
+    Pods are simulated. They start, become ready and stop, and Job pods succeed, but no command is run.
     """
     with control_plane.run_cluster():
         yield control_plane
 
 
-def _embedded(plane: ControlPlane) -> RunningApiServer:
-    from kube_sandbox.testing.plane import NotEmbeddedError  # noqa: PLC0415
+def _embedded_server(plane: ControlPlane) -> RunningApiServer:
+    from kube_sandbox.testing.base import NotEmbeddedError  # noqa: PLC0415
 
     try:
         return plane.server
     except NotEmbeddedError as error:
-        why = str(error)
-    # Not skipped: who sends such a test elsewhere should know that it shows nothing there.
-    pytest.fail(why, pytrace=False)
+        message = str(error)
+    # Fail instead of skipping, so that nobody assumes the test covered a real control plane.
+    pytest.fail(message, pytrace=False)
 
 
 @pytest.fixture
 def faults(control_plane: ControlPlane) -> Iterator[FaultInjection]:
-    """Injects faults into the embedded control plane until the test ends. One that never struck fails the test."""
-    from kube_sandbox.testing.injection import FaultInjection  # noqa: PLC0415
+    """Inject faults into the embedded control plane. The test fails if a fault was never triggered."""
+    from kube_sandbox.testing.fixtures import FaultInjection  # noqa: PLC0415
 
-    injection = FaultInjection(_embedded(control_plane))
+    injection = FaultInjection(_embedded_server(control_plane))
     with contextlib.closing(injection):
         yield injection
-    if idle := injection.idle:
-        pytest.fail(f"never struck, so that the test shows nothing of it: {idle[0]}", pytrace=False)
+    if untriggered := injection.untriggered:
+        pytest.fail(f"never struck, so that the test shows nothing of it: {untriggered[0]}", pytrace=False)
 
 
 @pytest.fixture
-def write_log(control_plane: ControlPlane) -> WrittenSince:
-    """Who wrote what to the embedded control plane since the test began."""
-    from kube_sandbox.testing.written import WrittenSince  # noqa: PLC0415
+def write_log(control_plane: ControlPlane) -> WriteLogView:
+    """Provide the writes to the embedded control plane since the test started."""
+    from kube_sandbox.testing.fixtures import WriteLogView  # noqa: PLC0415
 
-    return WrittenSince(_embedded(control_plane))
+    return WriteLogView(_embedded_server(control_plane))
 
 
 @pytest.fixture
 def cluster_clock(control_plane: ControlPlane) -> Iterator[ClusterClock]:
-    """The clock of the embedded control plane, which a test can move ahead."""
-    from kube_sandbox.testing.skipping import ClusterClock  # noqa: PLC0415
+    """Provide the clock of the embedded control plane, which a test can advance."""
+    from kube_sandbox.testing.fixtures import ClusterClock  # noqa: PLC0415
 
-    clock = ClusterClock(_embedded(control_plane))
+    clock = ClusterClock(_embedded_server(control_plane))
     yield clock
-    clock.put_right()
+    clock.reset_wall_clock()

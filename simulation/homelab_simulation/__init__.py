@@ -1,4 +1,4 @@
-"""What the Homelab Autoscaler is tried out with: simulated machines, a small autoscaler, the demo.
+"""Simulated machines, Cluster Autoscaler and Cluster API, and the demo of the Homelab Autoscaler.
 
-It uses the operator and the embedded control plane; neither knows of it.
+This package depends on the operator and on `kube_sandbox`. Neither of them imports it.
 """

@@ -1,9 +1,9 @@
-"""`python -m homelab_simulation.power on|off <machine>`: what a lifecycle Job of the sandbox runs.
+"""`python -m homelab_simulation.power on|off <machine>` sends a power command from a Job in the sandbox.
 
-Sends one power command to the machine's management endpoint, whose base URL is in `SANDBOX_BMC`. The sender in the
-ledger is the Job's name (`JOB_NAME`, else `POD_NAME`). Only the standard library: it starts often.
+The BMC's base URL comes from `SANDBOX_BMC`. The ledger records `JOB_NAME`, or else `POD_NAME`, as the sender. The
+module uses only the standard library so that it starts quickly.
 
-Exit codes: 0 the machine confirmed, 1 it did not, 2 wrong usage.
+Exit codes: 0 if the machine confirmed the command, 1 if it did not, 2 for wrong usage.
 """
 
 from __future__ import annotations
@@ -20,25 +20,22 @@ _USAGE: Final = "usage: python -m homelab_simulation.power on|off MACHINE   (SAN
 _TIMEOUT: Final = 30.0
 
 
-def send(base: str, machine: str, command: str, sender: str) -> str:
-    """Send a command.
-
-    Returns:
-        The result in the machine's words.
+def send_command(base: str, machine: str, command: str, sender: str) -> str:
+    """Send a power command and return the BMC's result, such as `accepted`.
 
     Raises:
-        RuntimeError: the machine refused, does not exist, or did not answer; the message says which.
+        RuntimeError: The machine rejected the command, does not exist or did not respond.
     """
     url = f"{base.rstrip('/')}/machines/{urllib.parse.quote(machine, safe='')}/power"
     if not url.startswith(("http://", "https://")):
         raise RuntimeError(f'SANDBOX_BMC: "{base}" is not an HTTP address')
     body = json.dumps({"command": command, "sender": sender}).encode()
     request = urllib.request.Request(url, body, {"Content-Type": "application/json"})  # noqa: S310 - checked above
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # loopback never goes through a proxy
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # Never use a proxy for loopback.
     try:
-        with opener.open(request, timeout=_TIMEOUT) as answer:
-            found: str = json.load(answer)["result"]
-            return found
+        with opener.open(request, timeout=_TIMEOUT) as response:
+            result: str = json.load(response)["result"]
+            return result
     except urllib.error.HTTPError as error:
         try:
             text = json.load(error)["error"]
@@ -50,16 +47,16 @@ def send(base: str, machine: str, command: str, sender: str) -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the command line; returns the exit code."""
-    given = sys.argv[1:] if arguments is None else arguments
+    """Run the command and return its exit code."""
+    argv = sys.argv[1:] if arguments is None else arguments
     base = os.environ.get("SANDBOX_BMC", "")
-    if len(given) != 2 or given[0] not in ("on", "off") or not base:
-        print(_USAGE, file=sys.stderr)  # noqa: T201 - a command line
+    if len(argv) != 2 or argv[0] not in ("on", "off") or not base:
+        print(_USAGE, file=sys.stderr)  # noqa: T201 - CLI output
         return 2
-    command, machine = given
+    command, machine = argv
     sender = os.environ.get("JOB_NAME") or os.environ.get("POD_NAME") or "shell"
     try:
-        result = send(base, machine, command, sender)
+        result = send_command(base, machine, command, sender)
     except RuntimeError as error:
         print(f"power {command} {machine}: {error}", file=sys.stderr)  # noqa: T201
         return 1

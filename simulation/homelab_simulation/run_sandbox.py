@@ -1,4 +1,4 @@
-"""`homelab-autoscaler sandbox`: from flags to machines and a control plane that run until they are told to stop."""
+"""Implements `homelab-autoscaler sandbox`, which runs a control plane and simulated machines until it is stopped."""
 
 from __future__ import annotations
 
@@ -13,34 +13,33 @@ from typing import TYPE_CHECKING, Final
 
 import typer
 
-from homelab_autoscaler.cli.failure import CommandError, UsageError
-from homelab_autoscaler.cli.listening import check_free
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.ports import check_free
 from homelab_simulation.clusterapi import ClusterApi
-from homelab_simulation.machines.declare import machines_from_file
-from homelab_simulation.machines.room import MachineRoom
+from homelab_simulation.machines.companion import MachineRoom
+from homelab_simulation.machines.config import machines_from_file
 from homelab_simulation.machines.spec import MachineSpec
 from kube_sandbox.apiserver import ApiServerOptions
-from kube_sandbox.attached import AttachedSimulators
-from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions, until_signalled
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane, stop_event_on_signal
+from kube_sandbox.cluster.simulators import AttachedSimulators, SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubeconfig import read_kubeconfig
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.timings import Timings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver import Write
-    from kube_sandbox.types import JsonObject
 
-PLACE_FILE: Final = "sandbox.json"
-"""Written into the data directory when everything listens: where to find what, for programs."""
+ENDPOINTS_FILE: Final = "sandbox.json"
+"""Written to the data directory once all servers are listening. It tells other programs the URLs and paths."""
 _HOST: Final = "localhost"
-"""Both loopback addresses, where there are both."""
+"""Listens on both the IPv4 and the IPv6 loopback address, if both exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class SandboxFlags:
-    """What `homelab-autoscaler sandbox` was told; see its `--help`."""
+    """The flags of `homelab-autoscaler sandbox`, as described in its `--help`."""
 
     port: int = 0
     data_dir: Path | None = None
@@ -53,15 +52,15 @@ class SandboxFlags:
 
 
 def run(flags: SandboxFlags) -> None:
-    """Run machines and a control plane until SIGTERM or Ctrl-C.
+    """Run a control plane and simulated machines until SIGTERM or Ctrl-C.
 
     Raises:
-        UsageError: the machines, Cluster API's version, the factor, the kubeconfig or the data directory make no sense.
-        CommandError: the port is in use.
+        UsageError: The machines, Cluster API version, time factor, kubeconfig or data directory are invalid.
+        CommandError: The port is in use.
     """
     if flags.port:
         check_free("--port", f"127.0.0.1:{flags.port}")
-    with _directory(flags.data_dir) as directory:
+    with _data_directory(flags.data_dir) as directory:
         try:
             machines = tuple(MachineSpec(name) for name in flags.names)
             if flags.file is not None:
@@ -69,13 +68,13 @@ def run(flags: SandboxFlags) -> None:
             room = MachineRoom(machines, ledger_path=directory / "power-ledger.jsonl")
             simulators = SimulatorOptions(
                 timings=Timings().scaled(flags.time_factor),
-                # A cluster that runs already has its own.
+                # An existing cluster has its own controllers and scheduler.
                 controllers=flags.attach is None,
                 scheduler=flags.attach is None,
                 companions=(room, *([ClusterApi(flags.cluster_api)] if flags.cluster_api else [])),
             )
             if flags.attach is None:
-                work = _serve(_options(flags, simulators, directory), room, directory)
+                work = _serve(_control_plane_options(flags, simulators, directory), room, directory)
             else:
                 work = _attach(read_kubeconfig(flags.attach), simulators, room)
         except ValueError as error:
@@ -86,7 +85,7 @@ def run(flags: SandboxFlags) -> None:
             raise CommandError(f"the control plane cannot run: {error}") from error
 
 
-def _options(flags: SandboxFlags, simulators: SimulatorOptions, directory: Path) -> ControlPlaneOptions:
+def _control_plane_options(flags: SandboxFlags, simulators: SimulatorOptions, directory: Path) -> ControlPlaneOptions:
     return ControlPlaneOptions(
         host=_HOST,
         port=flags.port,
@@ -97,63 +96,63 @@ def _options(flags: SandboxFlags, simulators: SimulatorOptions, directory: Path)
 
 
 @contextlib.contextmanager
-def _directory(given: Path | None) -> Iterator[Path]:
-    """The data directory; one that nobody asked for goes with us."""
-    if given is None:
-        with tempfile.TemporaryDirectory(prefix="homelab-sandbox-") as made:
-            yield Path(made)
+def _data_directory(requested: Path | None) -> Iterator[Path]:
+    """Yield the requested data directory, or a temporary one that is removed afterwards."""
+    if requested is None:
+        with tempfile.TemporaryDirectory(prefix="homelab-sandbox-") as temporary:
+            yield Path(temporary)
         return
     try:
-        given.mkdir(parents=True, exist_ok=True)
-        if not os.access(given, os.W_OK):
-            raise UsageError(f"--data-dir: {given} cannot be written to")
+        requested.mkdir(parents=True, exist_ok=True)
+        if not os.access(requested, os.W_OK):
+            raise UsageError(f"--data-dir: {requested} cannot be written to")
     except OSError as error:
-        raise UsageError(f"--data-dir: {given} cannot be used: {error.strerror or error}") from error
-    yield given.resolve()
+        raise UsageError(f"--data-dir: {requested} cannot be used: {error.strerror or error}") from error
+    yield requested.resolve()
 
 
 async def _attach(kubeconfig: JsonObject, options: SimulatorOptions, room: MachineRoom) -> None:
-    ended = until_signalled()
+    stop = stop_event_on_signal()
     async with AttachedSimulators(kubeconfig, options):
-        _show(room)
-        await ended.wait()
+        _print_machines(room)
+        await stop.wait()
 
 
 async def _serve(options: ControlPlaneOptions, room: MachineRoom, directory: Path) -> None:
-    ended = until_signalled()
+    stop = stop_event_on_signal()
     writes = directory / "writes.jsonl"
-    async with ControlPlane(options) as plane:
+    async with LocalControlPlane(options) as plane:
         with writes.open("a", encoding="utf-8", buffering=1) as log:
 
-            def note(write: Write) -> None:
+            def append_write(write: Write) -> None:
                 log.write(json.dumps(write.to_json()) + "\n")
 
-            plane.server.writes.subscribe(note)
-            _announce(plane, room, directory, writes)
-            await ended.wait()
+            plane.server.writes.subscribe(append_write)
+            _publish_endpoints(plane, room, directory, writes)
+            await stop.wait()
             with contextlib.suppress(FileNotFoundError):
-                (directory / PLACE_FILE).unlink()
+                (directory / ENDPOINTS_FILE).unlink()
 
 
-def _announce(plane: ControlPlane, room: MachineRoom, directory: Path, writes: Path) -> None:
+def _publish_endpoints(plane: LocalControlPlane, room: MachineRoom, directory: Path, writes: Path) -> None:
     kubeconfig = directory / "kubeconfig"
-    place = {
+    endpoints = {
         "server": plane.url,
         "kubeconfig": str(kubeconfig),
         "bmc": room.url,
         "writes": str(writes),
         "pid": os.getpid(),
     }
-    draft = directory / f"{PLACE_FILE}.new"
-    draft.write_text(json.dumps(place), encoding="utf-8")
-    draft.rename(directory / PLACE_FILE)
+    temporary = directory / f"{ENDPOINTS_FILE}.new"
+    temporary.write_text(json.dumps(endpoints), encoding="utf-8")
+    temporary.rename(directory / ENDPOINTS_FILE)
     typer.echo(f"control plane  {plane.url}")
-    _show(room)
+    _print_machines(room)
     typer.echo(f"writes         {writes}")
     typer.echo(f"use it         export KUBECONFIG={kubeconfig}")
 
 
-def _show(room: MachineRoom) -> None:
+def _print_machines(room: MachineRoom) -> None:
     machines = ", ".join(machine.name for machine in room.fleet) or "none"
     typer.echo(f"machines       {machines}")
     typer.echo(f"power          {room.url}/machines, {room.url}/ledger")

@@ -1,13 +1,13 @@
-"""A cluster with machines for tests, on a clock that they move by hand."""
+"""A test cluster with simulated machines and a manual clock."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from homelab_simulation.machines.room import MachineRoom
-from kube_sandbox.controlplane import ControlPlaneOptions
-from kube_sandbox.simulators import SimulatorOptions
+from homelab_simulation.machines.companion import MachineRoom
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.testing.world import World
 
 if TYPE_CHECKING:
@@ -17,17 +17,17 @@ if TYPE_CHECKING:
 
 
 class MachineWorld(World):
-    """A world with machines. For `kube_sandbox.testing.world.run_story`."""
+    """A `World` with simulated machines. Run tests in it with `run_scenario`."""
 
     def __init__(self, *machines: MachineSpec, simulators: SimulatorOptions | None = None) -> None:
-        """Prepare it; see SimulatorOptions."""
+        """Create the cluster. The machines replace any companions in `simulators`."""
         self._room = MachineRoom(machines)
         options = replace(simulators or SimulatorOptions(), companions=(self._room,))
         super().__init__(ControlPlaneOptions(simulators=options))
 
     @property
     def fleet(self) -> Fleet:
-        """The machines."""
+        """The simulated machines."""
         return self._room.fleet
 
     @property

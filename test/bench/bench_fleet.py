@@ -26,7 +26,7 @@ from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.processes import Children
+from homelab_simulation.demo.processes import ChildProcesses
 
 SIZES = (10, 100, 1000)
 STARTS = 5
@@ -65,7 +65,7 @@ def main() -> int:
     sizes = [int(text) for text in sys.argv[1:] if text.isdigit()] or SIZES
     results = {}
     for size in sizes:
-        with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+        with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
             results[size] = Fleet(size, Path(name), children, all_on=all_on).measure()
             print(f"measured {size} slots", file=sys.stderr)
     show(BARS, [f"{size:,} slots" for size in sizes], [results[size] for size in sizes])
@@ -86,7 +86,7 @@ class Slot:
 class Fleet(ObservedCluster):
     """One control plane, one manager, and what they do."""
 
-    def __init__(self, size: int, directory: Path, children: Children, *, all_on: bool = False) -> None:
+    def __init__(self, size: int, directory: Path, children: ChildProcesses, *, all_on: bool = False) -> None:
         super().__init__(directory, children)
         self.size = size
         self.all_on = all_on
@@ -127,7 +127,7 @@ class Fleet(ObservedCluster):
             {
                 "name": slot(n),
                 "initiallyOn": n % self.every == 0,
-                "capacity": pool.MACHINE,
+                "capacity": pool.MACHINE_CAPACITY,
                 "behaviour": BEHAVIOUR,
             }
             for n in range(self.size)
@@ -234,7 +234,9 @@ class Fleet(ObservedCluster):
 
     def _credentials(self) -> grpc.ChannelCredentials:
         secret = self.client.get(Secret, f"{GRPC_SERVICE}-client", pool.NAMESPACE)
-        return grpc.ssl_channel_credentials(secret.entry("ca.crt"), secret.entry("tls.key"), secret.entry("tls.crt"))
+        return grpc.ssl_channel_credentials(
+            secret.decode_entry("ca.crt"), secret.decode_entry("tls.key"), secret.decode_entry("tls.crt")
+        )
 
 
 def timed(caller: grpc.Channel, method: str, request: object) -> float:

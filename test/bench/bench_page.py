@@ -25,8 +25,8 @@ from observed.table import Bar, show
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.processes import Children
-from kube_sandbox.ports import free_port
+from homelab_simulation.demo.processes import ChildProcesses
+from kube_sandbox.net import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -81,7 +81,7 @@ class Shown(ObservedCluster):
         return found | {key: statistics.median(values) for key, values in times.items()}
 
     def _declare(self, slots: list[str]) -> None:
-        metal = {"capacity": pool.MACHINE, "behaviour": {"boot_seconds": 1.0, "firmware_delay": 0.05}}
+        metal = {"capacity": pool.MACHINE_CAPACITY, "behaviour": {"boot_seconds": 1.0, "firmware_delay": 0.05}}
         self.start_control_plane([{"name": name, **metal} for name in slots[: 2 * ROUNDS * BOOTS]])
         self.client.create_json(Group, pool.group(len(slots), 1.0), pool.NAMESPACE)
         for number, name in enumerate(slots):
@@ -133,7 +133,7 @@ class Shown(ObservedCluster):
 def main() -> int:
     """Measure, and print the table."""
     size = int(sys.argv[1]) if sys.argv[1:] else 1000
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         show(BARS, [f"{size:,} slots"], [Shown(Path(name), children).measure(size)])
     return 0
 

@@ -23,7 +23,7 @@ from homelab_api.core import CoreNode, Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.names import placeholder_id
+from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.runtime.clock import SystemClock
 
 GROUPS = 20
@@ -68,7 +68,7 @@ def declare(store: MemoryStore, slots: int) -> None:
             CoreNode.from_json(
                 {
                     "metadata": {"name": name},
-                    "spec": {"providerID": placeholder_id(claim)},
+                    "spec": {"providerID": claim_provider_id(claim)},
                     "status": {"conditions": [{"type": "Ready", "status": "True"}]},
                 }
             )
@@ -115,7 +115,7 @@ def main() -> None:
         with serve(store) as served, tempfile.TemporaryDirectory() as folder:
             secret = store.get(Secret, f"{served.server.options.service}-client", NAMESPACE)
             for entry in secret.data:
-                (Path(folder) / entry).write_bytes(secret.entry(entry))
+                (Path(folder) / entry).write_bytes(secret.decode_entry(entry))
             command = [sys.executable, __file__, "client", served.address, folder, str(slots)]
             answer = subprocess.run(command, check=True, capture_output=True, text=True, timeout=300)
         for name, values in json.loads(answer.stdout).items():

@@ -29,14 +29,13 @@ from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
-from homelab_autoscaler.cli.give_back import give_back
-from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
-from homelab_autoscaler.reclaim.config_map import config_map_name
-from homelab_autoscaler.reclaim.patterns import CONFIG_KEY, render
+from homelab_autoscaler.cli.commands.reclaim import return_machine
+from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.demo import pool, workstation
-from homelab_simulation.demo.handover import Step, steps
-from homelab_simulation.demo.processes import Children
+from homelab_simulation.demo.processes import ChildProcesses
+from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 from homelab_simulation.demo.summary import fetch
 
 if TYPE_CHECKING:
@@ -64,11 +63,11 @@ TIMES = {
     "events_written": Bar("process events: program starts -> node annotated", 20, "ms"),
     "polling_sent": Bar("polling: program starts -> request sent", 260, "ms"),
     "polling_written": Bar("polling: program starts -> node annotated", 270, "ms"),
-    Step.HELD: Bar("node annotated -> held by a NodeReclaim", None, "ms"),
-    Step.CORDONED: Bar("node annotated -> cordoned", None, "ms"),
-    Step.EJECTED: Bar(f"node annotated -> {PODS} pod deletes accepted", 300, "ms"),
-    Step.UNSCHEDULED: Bar("node annotated -> schedule off", None, "ms"),
-    Step.CLEAR: Bar(f"node annotated -> {PODS} pods ended", None, "ms"),
+    ReclaimStep.RECLAIMED: Bar("node annotated -> held by a NodeReclaim", None, "ms"),
+    ReclaimStep.CORDONED: Bar("node annotated -> cordoned", None, "ms"),
+    ReclaimStep.PODS_DELETED: Bar(f"node annotated -> {PODS} pod deletes accepted", 300, "ms"),
+    ReclaimStep.SCHEDULE_DISABLED: Bar("node annotated -> schedule off", None, "ms"),
+    ReclaimStep.PODS_GONE: Bar(f"node annotated -> {PODS} pods ended", None, "ms"),
 }
 COSTS = {
     "memory": Bar("agent: resident memory, highest", 40, "MiB"),
@@ -88,7 +87,7 @@ def main() -> int:
         end="",
         flush=True,
     )
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         times, costs = Office(Path(name), children).measure(runs)
     print(f" and {os.getloadavg()[0]:.1f} at the end")
     halves, mosts = ({key: percentile(taken, part) * 1000 for key, taken in times.items()} for part in (0.5, 0.99))
@@ -103,7 +102,7 @@ class Office(ObservedCluster):
 
     def measure(self, runs: int) -> tuple[dict[str, list[float]], dict[str, float]]:
         """Seconds of every run for each of `TIMES`, and `COSTS`."""
-        machine = {"capacity": pool.MACHINE, "behaviour": BEHAVIOUR}
+        machine = {"capacity": pool.MACHINE_CAPACITY, "behaviour": BEHAVIOUR}
         desk = {**machine, "name": DESK, "machineID": MACHINE_ID, "initiallyOn": True}
         self.start_control_plane([desk, {**machine, "name": workstation.NAME}])
         until(lambda: any(node.name == DESK for node in self.client.list(CoreNode).items))
@@ -134,7 +133,7 @@ class Office(ObservedCluster):
         (self.directory / "machine-id").write_text(MACHINE_ID)
         name = config_map_name(DESK)
         if not any(found.name == name for found in self.client.list(ConfigMap, pool.NAMESPACE).items):
-            body = {"metadata": {"name": name}, "data": {CONFIG_KEY: render([f"argv:{self._game}"])}}
+            body = {"metadata": {"name": name}, "data": {CONFIG_KEY: render_config([f"argv:{self._game}"])}}
             self.client.create_json(ConfigMap, body, pool.NAMESPACE)
         agent = ObservedAgent(
             f"--kubeconfig={self.directory / 'kubeconfig'}",
@@ -153,8 +152,8 @@ class Office(ObservedCluster):
         begun = time.time()
         game = subprocess.Popen(["sh", str(self._game)], start_new_session=True)
         sent = agent.asked()
-        until(lambda: Step.ASKED in self._steps(revision))
-        written = self._steps(revision)[Step.ASKED]
+        until(lambda: ReclaimStep.REQUESTED in self._steps(revision))
+        written = self._steps(revision)[ReclaimStep.REQUESTED]
         os.killpg(game.pid, 9)
         game.wait()
         self._mark(DESK, dict.fromkeys(MARKS))
@@ -169,8 +168,8 @@ class Office(ObservedCluster):
         bmc = json.loads((self.directory / "sandbox.json").read_text())["bmc"]
         self.client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
         self.client.create_json(Node, workstation.slot(bmc), pool.NAMESPACE)
-        self.client.create_json(ScheduledMachine, workstation.always("space-battle"), pool.NAMESPACE)
-        self.client.create_json(workstation.Deployment, workstation.work(PODS), pool.NAMESPACE)
+        self.client.create_json(ScheduledMachine, workstation.always_on_schedule("space-battle"), pool.NAMESPACE)
+        self.client.create_json(workstation.Deployment, workstation.workload(PODS), pool.NAMESPACE)
         self.start_manager("--grpc-address=")
 
     def _handover(self) -> dict[str, float]:
@@ -182,7 +181,7 @@ class Office(ObservedCluster):
         asked = next(write for write in self.writes(revision, "nodes") if write["agent"] == "bench")
         begun = datetime.fromisoformat(asked["time"]).timestamp()
         with contextlib.redirect_stdout(io.StringIO()):
-            give_back(workstation.NAME, kubeconfig=str(self.directory / "kubeconfig"), namespace=pool.NAMESPACE)
+            return_machine(workstation.NAME, kubeconfig=str(self.directory / "kubeconfig"), namespace=pool.NAMESPACE)
         return {step: at - begun for step, at in self._steps(revision).items()}
 
     def _serves(self) -> bool:
@@ -195,8 +194,8 @@ class Office(ObservedCluster):
         reclaims = self.client.list(NodeReclaim, pool.NAMESPACE).items
         return any(reclaim.status.phase is ReclaimPhase.HELD for reclaim in reclaims)
 
-    def _steps(self, revision: int) -> dict[Step, float]:
-        return steps(self.writes(revision))
+    def _steps(self, revision: int) -> dict[ReclaimStep, float]:
+        return reclaim_step_times(self.writes(revision))
 
     def _mark(self, node: str, annotations: JsonObject) -> None:
         self.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": annotations}}))
@@ -210,7 +209,7 @@ def kernel_tells() -> bool:
     """Whether a process of this user hears of programs that start."""
     try:
         KernelEvents().close()
-    except NoEventsError:
+    except EventsUnavailableError:
         return False
     return True
 

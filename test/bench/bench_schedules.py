@@ -24,10 +24,10 @@ from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.schedule.grammar import read
-from homelab_autoscaler.schedule.window import active, next_change
+from homelab_autoscaler.schedule.parser import parse_schedule
+from homelab_autoscaler.schedule.window import is_window_open, next_change
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.processes import Children
+from homelab_simulation.demo.processes import ChildProcesses
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -84,7 +84,7 @@ def main() -> int:
     """Measure and print."""
     size = next((int(text) for text in sys.argv[1:] if text.isdigit()), SIZE)
     found = arithmetic()
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         found |= Scheduled(size, Path(name), children).measure()
     show(BARS, [f"{size:,}"], [found])
     return 0
@@ -96,12 +96,12 @@ def main() -> int:
 def arithmetic() -> dict[str, float]:
     """What it costs to read a schedule and to find its next change: microseconds on one processor."""
     schedule = Schedule.model_validate(OFFICE)
-    office, never = read(schedule), read(Schedule.model_validate(NEVER))
+    office, never = parse_schedule(schedule), parse_schedule(Schedule.model_validate(NEVER))
     return {
         "next_change": median(lambda at: next_change(office, at)),
         "never": median(lambda at: next_change(never, at)),
-        "active": median(lambda at: active(office, at)),
-        "read": median(lambda _: read(schedule)),
+        "active": median(lambda at: is_window_open(office, at)),
+        "read": median(lambda _: parse_schedule(schedule)),
     }
 
 
@@ -122,7 +122,7 @@ def median(call: Callable[[datetime], object]) -> float:
 class Scheduled(ObservedCluster):
     """Slots whose machines are off, each with a ScheduledMachine."""
 
-    def __init__(self, size: int, directory: Path, children: Children) -> None:
+    def __init__(self, size: int, directory: Path, children: ChildProcesses) -> None:
         super().__init__(directory, children)
         self.slots = [f"w{number:04}" for number in range(size)]
         self._lead = timedelta(seconds=LEAD)
@@ -144,7 +144,7 @@ class Scheduled(ObservedCluster):
 
     def _declare_slots(self) -> None:
         self.start_control_plane(
-            [{"name": name, "capacity": pool.MACHINE, "behaviour": BEHAVIOUR} for name in self.slots]
+            [{"name": name, "capacity": pool.MACHINE_CAPACITY, "behaviour": BEHAVIOUR} for name in self.slots]
         )
         self.client.create_json(Group, pool.group(len(self.slots), 1.0), pool.NAMESPACE)
         for name in self.slots:

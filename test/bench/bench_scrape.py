@@ -14,8 +14,8 @@ from bench_fleet import FLAGS, Fleet
 from observed.cluster import until
 from observed.table import Bar, show
 
-from homelab_simulation.demo.processes import Children
-from kube_sandbox.ports import free_port
+from homelab_simulation.demo.processes import ChildProcesses
+from kube_sandbox.net import free_port
 
 SCRAPES = 20
 BARS = {
@@ -47,5 +47,5 @@ class ScrapedFleet(Fleet):
 
 if __name__ == "__main__":
     size = int(sys.argv[1]) if sys.argv[1:] else 1000
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, Children(Path(name)) as children:
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         show(BARS, [f"{size:,} slots"], [ScrapedFleet(size, Path(name), children).measure()])

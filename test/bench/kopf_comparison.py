@@ -29,7 +29,10 @@ from homelab_api.meta import KubeObject, ResourceInfo  # noqa: E402
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, Client, SystemClock, load_config  # noqa: E402
 from homelab_autoscaler.runtime.cache import ApiListWatch  # noqa: E402
 from homelab_autoscaler.runtime.client import Transport  # noqa: E402
-from kube_sandbox.testing.control_plane import ASSETS, real_control_plane  # noqa: E402
+from kube_sandbox.testing.backends import (  # noqa: E402
+    ASSETS_ENV,
+    real_control_plane,
+)
 
 OBJECTS = int(os.environ.get("BENCH_OBJECTS", "2000"))
 WORKERS = [int(text) for text in os.environ.get("BENCH_WORKERS", "1,4,16").split(",")]
@@ -49,8 +52,8 @@ class Definition(KubeObject):
 @contextlib.contextmanager
 def server():
     """A kubeconfig of a fresh API server in a process of its own."""
-    if os.environ.get(ASSETS):
-        with real_control_plane(Path(os.environ[ASSETS])) as plane:
+    if os.environ.get(ASSETS_ENV):
+        with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane:
             yield str(plane.kubeconfig)
         return
     with tempfile.TemporaryDirectory() as folder:
@@ -202,7 +205,7 @@ def measure(script, workers):
 def main() -> int:
     """Run ours with each number of workers, then kopf, and print."""
     cores = len(os.sched_getaffinity(0))
-    where = "kube-apiserver" if os.environ.get(ASSETS) else "embedded"
+    where = "kube-apiserver" if os.environ.get(ASSETS_ENV) else "embedded"
     print(json.dumps({"bench": "comparison with kopf", "objects": OBJECTS, "server": where, "cores": cores}))
     for workers in WORKERS:
         print(json.dumps(measure("ours.py", workers)), flush=True)

@@ -17,14 +17,14 @@ from shutil import which
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "support"))
 
-from partners.http import Proxmox, Redfish, Shelly
-from partners.ipmi import IpmiBmc
-from partners.mqtt import MqttPlug
-from partners.openssh import OpenSshMachine
-from partners.snmp import Pdu
-from partners.talos import TalosMachine
+from devices.http import Proxmox, Redfish, Shelly
+from devices.ipmi import IpmiBmc
+from devices.mqtt import MqttPlug
+from devices.openssh import OpenSshMachine
+from devices.snmp import Pdu
+from devices.talos import TalosMachine
 
-from homelab_autoscaler.power.order import ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Step, Way
+from homelab_autoscaler.power.request import ENV_RELEASED, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
 
 RUNS = 5
 NEEDS = {IpmiBmc: "ipmi_sim", MqttPlug: "mosquitto", OpenSshMachine: "sshd"}
@@ -48,9 +48,9 @@ def commanded(kind: type) -> float:
         folder.mkdir()
         for key, value in partner.secrets.items():
             (folder / key).write_text(value)
-        way = Way.OFF if partner.off_only else Way.ON
-        order = PowerOrder(way, (Step(partner.driver, partner.settings()),), 60)
-        job = {ENV_ORDER: order.text(), ENV_RELEASED: "bench", ENV_SECRETS: str(folder)}
+        way = Action.OFF if partner.off_only else Action.ON
+        order = PowerRequest(way, (DriverStep(partner.driver, partner.settings()),), 60)
+        job = {ENV_REQUEST: order.to_json(), ENV_RELEASED: "bench", ENV_SECRETS: str(folder)}
         start = time.monotonic()
         process = subprocess.Popen(
             [Path(sys.executable).with_name("homelab-autoscaler"), "power", "run"],

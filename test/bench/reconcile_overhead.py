@@ -6,7 +6,7 @@ import sys
 import time
 
 from homelab_autoscaler.runtime import Cache, Request, Result, SystemClock
-from homelab_autoscaler.runtime.controller import ConsistencyGate, Engine
+from homelab_autoscaler.runtime.controller import ConsistencyGate, ControllerRunner
 from homelab_autoscaler.runtime.metrics import Metrics
 
 ROUNDS = 5
@@ -25,7 +25,7 @@ def main() -> int:
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     clock = SystemClock()
     cache = Cache(None, clock, make_source=lambda kind, namespace: None)
-    engine = Engine("bench", Nothing(), clock, cache, Metrics(), gate=ConsistencyGate(cache))
+    engine = ControllerRunner("bench", Nothing(), clock, cache, Metrics(), gate=ConsistencyGate(cache))
     requests = [Request("ns", f"object-{number}") for number in range(ITEMS)]
     best = float("inf")
     for _ in range(ROUNDS):

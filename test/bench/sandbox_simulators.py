@@ -9,11 +9,11 @@ import time
 
 import structlog
 
-from homelab_simulation.machines.room import MachineRoom
+from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
-from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions
-from kube_sandbox.resources import JOBS, NODES, path
-from kube_sandbox.simulators import SimulatorOptions
+from kube_sandbox.apimachinery.resources import JOBS, NODES, path
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
+from kube_sandbox.cluster.simulators import SimulatorOptions
 
 JOBS_RUN = 20
 MACHINES = 100
@@ -39,7 +39,7 @@ def is_ready(node):
 
 async def job_seconds():
     """Create → Complete of single Jobs whose command is `true`."""
-    async with ControlPlane(ControlPlaneOptions()) as plane:
+    async with LocalControlPlane(ControlPlaneOptions()) as plane:
         client = plane.server.local()
         await seen(client, path(NODES), is_ready)
         times = []
@@ -61,7 +61,7 @@ async def idle_share():
     quick = Behaviour(boot_seconds=0.5, firmware_delay=0.0)
     machines = tuple(MachineSpec(f"m{number}", behaviour=quick, initially_on=True) for number in range(MACHINES))
     options = SimulatorOptions(companions=(MachineRoom(machines),))
-    async with ControlPlane(ControlPlaneOptions(simulators=options)) as plane:
+    async with LocalControlPlane(ControlPlaneOptions(simulators=options)) as plane:
         client = plane.server.local()
         ready = set()
 

@@ -8,15 +8,15 @@ import sys
 
 import pytest
 import yaml
-from installed.charted import CHART, ChartedWorld
-from installed.older import older_definitions
-from installed.world import OWN, ROOT
-from pages import blocks, commands
+from doc_snippets import code_blocks, documented_commands
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.helm import CHART, HelmCluster
+from installed.old_crds import previous_release_crds
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, Pod, Secret
 from homelab_api.core.apps import Deployment
-from homelab_api.revision import SCHEMA
+from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.install.autoscaler import AUTOSCALER
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
@@ -29,7 +29,7 @@ COLD = "example.com/cold"
 
 @pytest.fixture
 def world(tmp_path):
-    with ChartedWorld(tmp_path) as found:
+    with HelmCluster(tmp_path) as found:
         yield found
 
 
@@ -39,7 +39,7 @@ def identities(world):
 
 
 def container(world):
-    return world.client.get(Deployment, MANAGER, OWN).spec.template.spec.containers[0]
+    return world.client.get(Deployment, MANAGER, OPERATOR_NAMESPACE).spec.template.spec.containers[0]
 
 
 def unknown_taints(world):
@@ -55,13 +55,13 @@ def authority(world):
 def autoscaler(world, folder):
     """The small autoscaler with the account, the file and the certificate that the chart gives the real one."""
     with world.autoscaler():
-        secret = world.client.get(Secret, "homelab-autoscaler-grpc-client", OWN)
+        secret = world.client.get(Secret, "homelab-autoscaler-grpc-client", OPERATOR_NAMESPACE)
     for key in secret.data:
-        (folder / key).write_bytes(secret.entry(key))
-    text = world.client.get(ConfigMap, AUTOSCALER, OWN).data["cloud-config.yaml"]
-    text = text.replace(f"homelab-autoscaler-grpc.{OWN}.svc:50051", f"127.0.0.1:{world.grpc_port}")
+        (folder / key).write_bytes(secret.decode_entry(key))
+    text = world.client.get(ConfigMap, AUTOSCALER, OPERATOR_NAMESPACE).data["cloud-config.yaml"]
+    text = text.replace(f"homelab-autoscaler-grpc.{OPERATOR_NAMESPACE}.svc:50051", f"127.0.0.1:{world.grpc_port}")
     (folder / "cloud").write_text(text.replace("/etc/homelab-autoscaler", str(folder)))
-    kubeconfig = world.kubeconfig_of(f"system:serviceaccount:{OWN}:{AUTOSCALER}")
+    kubeconfig = world.kubeconfig_of(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{AUTOSCALER}")
     flags = [f"--kubeconfig={kubeconfig}", f"--cloud-config={folder / 'cloud'}", "--speed=5"]
     with subprocess.Popen([sys.executable, "-m", "homelab_simulation.autoscaler", *flags]) as process:
         try:
@@ -72,9 +72,9 @@ def autoscaler(world, folder):
 
 def older_chart(folder):
     chart = shutil.copytree(CHART, folder / "older")
-    crds = "\n---\n".join(map(json.dumps, older_definitions()))
+    crds = "\n---\n".join(map(json.dumps, previous_release_crds()))
     (chart / "templates/generated/crd.yaml").write_text("{{ if .Values.crds.enabled }}\n" + crds + "\n{{ end }}")
-    said = {"appVersion": "0.0.1", "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA - 1)}}
+    said = {"appVersion": "0.0.1", "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA_REVISION - 1)}}
     (chart / "Chart.yaml").write_text(
         json.dumps(yaml.load((chart / "Chart.yaml").read_text(), yaml.CSafeLoader) | said)
     )
@@ -82,20 +82,20 @@ def older_chart(folder):
 
 
 def test_a_release_switches_a_machine_goes_back_and_leaves_only_when_nothing_needs_it(helm, world, tmp_path):
-    values = yaml.load(blocks("chart.md", "yaml")[0], yaml.CSafeLoader) | world.values()
+    values = yaml.load(code_blocks("chart.md", "yaml")[0], yaml.CSafeLoader) | world.values()
     values["clusterAutoscaler"]["nodeSelector"] = {"runs": "nowhere"}
     pool = world.pool()
-    with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OWN, qps=200) as releases:
+    with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OPERATOR_NAMESPACE, qps=200) as releases:
         release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
         assert "adoptRunningMachines: true" in release["notes"].splitlines()[0]
-        (label,) = commands("chart.md", "kubectl")
+        (label,) = documented_commands("chart.md", "kubectl")
         assert label in release["notes"]
         world.shell(f"{label}; kubectl wait crd --all --for=condition=Established --timeout=80s")
         without_crds = values | {"crds": {"enabled": False}}
         with pytest.raises(helm.HelmError, match="would delete the CRDs"):
             releases.upgrade(CHART, MANAGER, without_crds, **WAIT)
 
-        world.furnish()
+        world.create_prerequisites()
         template = {"capacity": {"cpu": "4", "memory": "8Gi"}, "labels": {"work": "here"}}
         pool.create_group(template=template, nodeReadinessTaints=[{"key": COLD, "effect": "NoSchedule"}])
         machine = world.machine(pool, announce_shutdown=True)
@@ -169,13 +169,13 @@ def test_helm_takes_over_from_kustomize_by_the_commands_of_the_page(world, tmp_p
     before = identities(world)
     shutil.copytree(CHART.parent, tmp_path / "charts")
     (tmp_path / "values.yaml").write_text("image: {tag: taken}")
-    world.shell(*blocks("from-kustomize.md", "sh"), tmp_path)
+    world.shell(*code_blocks("from-kustomize.md", "sh"), tmp_path)
     assert container(world).image.endswith(":taken")
 
     (tmp_path / "values.yaml").write_text("{extraArgs: [--observe], uninstall: {force: true}}")
-    world.shell(commands("chart.md", "helm upgrade")[0], tmp_path)
+    world.shell(documented_commands("chart.md", "helm upgrade")[0], tmp_path)
     assert "--observe" in container(world).args
     assert before <= identities(world)
-    world.shell(*commands("chart.md", "helm uninstall"))
-    assert not world.client.list(Deployment, OWN).items
+    world.shell(*documented_commands("chart.md", "helm uninstall"))
+    assert not world.client.list(Deployment, OPERATOR_NAMESPACE).items
     assert world.pool().slot("rack-1").spec.power

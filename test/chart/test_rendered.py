@@ -6,12 +6,12 @@ import re
 
 import pytest
 import yaml
-from installed.charted import CHART
-from installed.world import OWN, ROOT, kubectl
-from pages import DOCS
+from doc_snippets import DOCS
+from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
+from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
-from homelab_autoscaler.cli.version import package_version
+from homelab_autoscaler.cli.commands.version import package_version
 from homelab_autoscaler.install.autoscaler import AUTOSCALER
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
@@ -42,7 +42,7 @@ def texts(helm):
     """Renders with values as `--set` takes them; without the CRDs, which are long, unless they are asked for."""
     with helm.Chart.load(CHART) as chart:
 
-        def rendered(*values, namespace=OWN):
+        def rendered(*values, namespace=OPERATOR_NAMESPACE):
             said = ",".join(["crds.enabled=false", "clusterAutoscaler.kubernetesMinor=35", *values])
             files = chart.render(helm.parse_set_string(said), name="any", namespace=namespace)
             return [text for name, text in sorted(files.items()) if name.endswith(".yaml")]
@@ -77,7 +77,7 @@ def test_the_chart_is_what_kustomize_makes_field_by_field(texts, tmp_path, optio
     }
     (tmp_path / "kustomization.yaml").write_text(json.dumps(overlay))
     wanted = objects(kubectl("kustomize", str(tmp_path)).stdout)
-    del wanted["Namespace", None, OWN]
+    del wanted["Namespace", None, OPERATOR_NAMESPACE]
 
     values = [value for folder in folders for value in OPTIONS[folder]]
     made = objects(*texts(*values, f"crds.enabled={with_crds}", "uninstall.force=true"))
@@ -135,7 +135,7 @@ def test_other_names_and_namespaces_are_followed_everywhere(texts):
     names = ["nameOverride=power", "fullnameOverride=switch", "serviceAccount.name=robot", "pools.namespace=cellar"]
     rendered = texts(*EVERYTHING, *names, "allNamespaces.prepare={attic}", "commonLabels.team=a", namespace="ops")
     text, made = "".join(rendered), objects(*rendered)
-    assert OWN not in text
+    assert OPERATOR_NAMESPACE not in text
     assert POOLS_NAMESPACE not in text
     assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot"}
     pod = made["Deployment", "ops", "switch"]["spec"]["template"]
@@ -181,7 +181,9 @@ def test_a_label_that_is_given_twice_is_written_once(texts):
 )
 def test_the_autoscalers_image_and_rights_are_those_of_its_release(texts, minor, tag, later):
     made = objects(*texts("clusterAutoscaler.enabled=true", f"clusterAutoscaler.kubernetesMinor={minor}"))
-    assert made["Deployment", OWN, AUTOSCALER]["spec"]["template"]["spec"]["containers"][0]["image"].endswith(f":{tag}")
+    assert made["Deployment", OPERATOR_NAMESPACE, AUTOSCALER]["spec"]["template"]["spec"]["containers"][0][
+        "image"
+    ].endswith(f":{tag}")
     granted = {name for rule in made["ClusterRole", None, AUTOSCALER]["rules"] for name in rule["resources"]}
     assert granted & {"volumeattachments", "resourceslices"} == later
 
@@ -196,7 +198,7 @@ def test_the_autoscalers_image_and_rights_are_those_of_its_release(texts, minor,
         (r"podLabels.app\.kubernetes\.io/name=mine", "podLabels"),
         ("clusterAutoscaler.enabled=true,clusterAutoscaler.kubernetesMinor=", "give that of your cluster"),
         ("clusterAutoscaler.kubernetesMinor=28", "kubernetesMinor"),
-        (f"pools.namespace={OWN}", "choose another"),
+        (f"pools.namespace={OPERATOR_NAMESPACE}", "choose another"),
         ("pools.namespace=kube-system", "choose another"),
         ("agent.enabled=true,pools.namespace=homelab-autoscaler-agent", "the agent's alone"),
         ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "choose another"),

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from homelab_autoscaler.cli.manifests import as_yaml
-from homelab_autoscaler.install.rights import LEASE
+from homelab_autoscaler.cli.commands.manifests import as_yaml
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.processes import Children
+from homelab_simulation.demo.processes import ChildProcesses
 
 FACTOR = 20
 PATIENCE = 60.0
@@ -82,7 +82,9 @@ class Stand:
         self.children.named("manager").process.kill()
         self.children.named("manager").process.wait()
         # The lease is long, so that a busy machine costs no lead; that of the dead runs out in a second.
-        self.kubectl("patch", "lease", LEASE, "-n", "default", "--type=merge", '-p={"spec":{"leaseDurationSeconds":1}}')
+        self.kubectl(
+            "patch", "lease", LEADER_LEASE, "-n", "default", "--type=merge", '-p={"spec":{"leaseDurationSeconds":1}}'
+        )
         self.children.check()
 
     def run(self, *command, check=True, stdin=None):
@@ -167,7 +169,7 @@ def kubectl():
 def stand(tmp_path_factory):
     """A control plane, a manager, and a pool whose slots are observed off. Shared by a module: tests clean up."""
     directory = tmp_path_factory.mktemp("stand")
-    with Children(directory) as children:
+    with ChildProcesses(directory) as children:
         built = Stand(directory, children)
         built.start_control_plane()
         built.declare_pool()
@@ -180,7 +182,7 @@ def stand(tmp_path_factory):
 @pytest.fixture
 def sandbox_alone(tmp_path):
     """A control plane alone, without our kinds."""
-    with Children(tmp_path) as children:
+    with ChildProcesses(tmp_path) as children:
         built = Stand(tmp_path, children)
         built.start_control_plane(machines=1)
         yield built

@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-from homelab_autoscaler.cli.manifests import as_yaml
+from homelab_autoscaler.cli.commands.manifests import as_yaml
 from homelab_simulation.demo import pool
-from kube_sandbox.ports import free_port
+from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 

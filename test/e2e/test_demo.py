@@ -17,10 +17,10 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.cli.connection import connected
-from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
+from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
 from homelab_autoscaler.runtime.testing import eventually
-from homelab_simulation.demo.evening import way_of_looking
-from homelab_simulation.demo.handover import Step, steps
+from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
+from homelab_simulation.demo.scenarios.reclaim import describe_detection
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.slow]
 
@@ -116,11 +116,16 @@ def test_whoever_starts_a_game_has_their_workstation_and_it_serves_again_without
             schedule = client.get(ScheduledMachine, "workstation", namespace)
             reclaims = client.list(NodeReclaim, namespace).items
             pods = [pod for pod in client.list(Pod, namespace).items if pod.metadata.labels.get("app")]
-    handover = steps(map(json.loads, Path(place["writes"]).read_text().splitlines()))
+    handover = reclaim_step_times(map(json.loads, Path(place["writes"]).read_text().splitlines()))
 
     assert [(entry["machine"], entry["command"]) for entry in commands] == [("workstation", "on")]
-    assert list(handover) == list(Step)
-    assert handover[Step.ASKED] < handover[Step.HELD] < handover[Step.CORDONED] < handover[Step.EJECTED]
+    assert list(handover) == list(ReclaimStep)
+    assert (
+        handover[ReclaimStep.REQUESTED]
+        < handover[ReclaimStep.RECLAIMED]
+        < handover[ReclaimStep.CORDONED]
+        < handover[ReclaimStep.PODS_DELETED]
+    )
     assert not node.spec.unschedulable
     assert not [taint for taint in node.spec.taints if taint.key.startswith(names.GROUP)]
     assert names.ANNOTATION_RECLAIM_REQUESTED not in node.metadata.annotations
@@ -129,14 +134,14 @@ def test_whoever_starts_a_game_has_their_workstation_and_it_serves_again_without
     assert [(pod.status.phase, pod.spec.node_name) for pod in pods] == [("Running", "workstation")] * 6
     told = [text.index(words) for words in EVENING]
     assert told == sorted(told)
-    assert way_of_looking("events" if kernel_tells() else "polling") in text
+    assert describe_detection("events" if kernel_tells() else "polling") in text
 
 
 def kernel_tells():
     """Whether a process of this user hears of programs that start."""
     try:
         KernelEvents().close()
-    except NoEventsError:
+    except EventsUnavailableError:
         return False
     return True
 

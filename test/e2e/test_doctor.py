@@ -7,7 +7,7 @@ import json
 import shlex
 
 import pytest
-from pages import commands
+from doc_snippets import documented_commands
 
 from homelab_simulation.demo import pool
 
@@ -50,9 +50,9 @@ def test_the_commands_of_the_pages_on_power_work_and_leave_the_password_nowhere(
     stand.apply({**pool.credentials(), "stringData": {"username": "demo", "password": password}})
     said = []
     for line in (
-        *commands("power/try-it.md", "homelab-autoscaler"),
-        *commands("power/ends.md", "homelab-autoscaler"),
-        *commands("power/after-a-power-cut.md", "homelab-autoscaler"),
+        *documented_commands("power/try-it.md", "homelab-autoscaler"),
+        *documented_commands("power/ends.md", "homelab-autoscaler"),
+        *documented_commands("power/after-a-power-cut.md", "homelab-autoscaler"),
     ):
         done = stand.cli(*shlex.split(line)[1:], check=False)
         assert (done.returncode, done.stderr) == (int(" doctor" in line), ""), line  # No admission is installed.
@@ -62,6 +62,6 @@ def test_the_commands_of_the_pages_on_power_work_and_leave_the_password_nowhere(
     logs = [path.read_text() for path in stand.directory.rglob("*.log")]
     everything = "\n".join([*said, objects, *logs])
     assert "redfish: " in objects, "termination messages are among what is searched"
-    assert any("device asked" in log for log in logs), "and so is the manager's log"
+    assert any("device asked for its status" in log for log in logs), "and so is the manager's log"
     for form in (password, *(base64.b64encode(text.encode()).decode() for text in (password, f"demo:{password}"))):
         assert form not in everything

@@ -1,7 +1,7 @@
 import re
 
 import pytest
-from shown import opened, read
+from sample_homelab import open_url, read_url
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -19,15 +19,15 @@ def test_a_leader_and_a_standby_on_one_host_both_show_a_boot(stand, wait_until):
     standby = origin(
         stand.children.start("standby", stand.manager_arguments("--lease-name=held", "--lease-duration=1h"))
     )
-    with opened(f"{standby}/dashboard/stream") as stream:
+    with open_url(f"{standby}/dashboard/stream") as stream:
         stand.cli("claim", "rack-1")
         assert any(b"phase ready" in line for line in stream)
-    assert "does not lead" in read(standby)
+    assert "does not lead" in read_url(standby)
     counted = {"on": 1, "wanted": 1, "free": 2, "leading": False}
-    wait_until(lambda: read(f"{standby}/api/v1/summary").items() >= counted.items())
+    wait_until(lambda: read_url(f"{standby}/api/v1/summary").items() >= counted.items())
 
     def the_leader_tells_it_all():
-        found = read(f"{leader}/api/v1/machines/default/rack-1")
+        found = read_url(f"{leader}/api/v1/machines/default/rack-1")
         return found if found["machine"]["phase"] == "ready" and found["jobs"][0]["end"] else None
 
     machine = wait_until(the_leader_tells_it_all)
@@ -35,7 +35,7 @@ def test_a_leader_and_a_standby_on_one_host_both_show_a_boot(stand, wait_until):
     assert machine["jobs"][0]["end"].startswith("on")
     assert [boot["ready"] for boot in machine["boots"]] == [True]
     assert "NodeClaim" in {event["kind"] for event in machine["events"]}
-    page = read(f"{leader}/dashboard/machines/default/rack-1")
+    page = read_url(f"{leader}/dashboard/machines/default/rack-1")
     assert "10 min ago" in page
     assert "recorded by this manager since" in page
     assert "does not lead" not in page

@@ -2,9 +2,9 @@ import contextlib
 
 import pytest
 import structlog
-from lab.scene import Scene
-from lab.world import World
-from virtual.cluster import Cluster
+from harness.cluster import HarnessCluster
+from harness.single_machine import SingleMachineHarness
+from virtual.cluster import VirtualCluster
 
 # A manager that dies is the story of these tests: its traceback without the values of every variable.
 structlog.configure(
@@ -20,7 +20,7 @@ structlog.configure(
 @pytest.fixture(scope="session")
 def world(tmp_path_factory):
     """One control plane for all stories of a worker; each story has a namespace and machines of its own."""
-    with World(tmp_path_factory.mktemp("world")) as running:
+    with HarnessCluster(tmp_path_factory.mktemp("world")) as running:
         yield running
 
 
@@ -28,7 +28,7 @@ def world(tmp_path_factory):
 def scene_of(world, tmp_path):
     """Makes scenes: `scene_of(settings=…, on=True, boot_seconds=…)`."""
     with contextlib.ExitStack() as stack:
-        yield lambda **how: stack.enter_context(Scene(world, tmp_path, **how))
+        yield lambda **how: stack.enter_context(SingleMachineHarness(world, tmp_path, **how))
 
 
 @pytest.fixture
@@ -50,6 +50,6 @@ def quick(world):
 @pytest.fixture
 def cluster():
     """A cluster on virtual time with a pool and the operator; machines are added by the test."""
-    with Cluster() as running:
+    with VirtualCluster() as running:
         running.start()
         yield running

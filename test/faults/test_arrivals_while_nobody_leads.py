@@ -6,9 +6,9 @@ Whatever the successor finds, a pod that is there before the power command has b
 from dataclasses import dataclass
 
 import pytest
-from virtual.cluster import Cluster
-from virtual.operator import Died
-from virtual.rest import at_rest
+from virtual.cluster import VirtualCluster
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
 class Dying:
     """Ends the operator's life at its n-th write from now on."""
 
-    cluster: Cluster
+    cluster: VirtualCluster
     at: int
     before: bool
     seen: int = 0
@@ -40,7 +40,7 @@ class Dying:
         self.seen += 1
         if self.seen == self.at:
             self.struck = True
-            raise Died
+            raise OperatorKilled
 
 
 def lands(cluster, *, opened):
@@ -73,14 +73,14 @@ def power_commands_over_pods(cluster):
 
 def life(at, *, before, opened):
     """One shutdown with a death in it; whether there was a write to die at."""
-    with Cluster() as cluster:
+    with VirtualCluster() as cluster:
         cluster.start()
         cluster.machine()
         claim = cluster.ready()
         cluster.pod("app")
         cluster.run(30)
         dying = Dying(cluster, at, before)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         for _ in range(400):
             if dying.struck or cluster.phase(claim) == "gone":
                 break
@@ -93,7 +93,7 @@ def life(at, *, before, opened):
         cluster.run(2)
         cluster.start()
         cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-        cluster.until("free", lambda: at_rest(cluster))
+        cluster.until("free", lambda: is_off_and_idle(cluster))
         place = f"write {at}, {'before' if before else 'after'} it"
         assert power_commands_over_pods(cluster) == [], place
         assert cluster.commands() == ["on", "off"], place

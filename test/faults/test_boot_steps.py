@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from virtual.cluster import NAMESPACE, Cluster
-from virtual.drivers import by_redfish
-from virtual.refusing import NO_RIGHT, Answer, Asked, Refuser
-from virtual.strikes import Strike
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
+from virtual.drivers import redfish_slot_spec
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
@@ -27,7 +27,7 @@ IDS = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 
 @pytest.fixture
 def cluster():
-    with Cluster(settings=SHORT) as running:
+    with VirtualCluster(settings=SHORT) as running:
         running.start()
         yield running
 
@@ -39,12 +39,12 @@ def startup(**fields):
 def finish(cluster, claim, phase):
     """Wait for the phase. Return the claim's status and the seconds since the claim was created."""
     cluster.until(phase, lambda: cluster.phase(claim) == phase, within=200)
-    status = cluster.fresh(claim).status
+    status = cluster.refetch(claim).status
     return status, ((status.finished_at or status.ready_at) - claim.metadata.creation_timestamp).total_seconds()
 
 
 def events(cluster, reason):
-    return [event.message for event in cluster.said if event.reason == reason]
+    return [event.message for event in cluster.reported if event.reason == reason]
 
 
 def is_locked(cluster):
@@ -68,9 +68,9 @@ def unsuspends_job(method, target, body):
     return method == "PATCH" and "/jobs/" in target and b"suspend" in body
 
 
-def refuse(cluster, method, path, answer=NO_RIGHT):
-    refuser = Refuser([(Asked(method, path), answer)])
-    cluster.refuse_by(refuser.answer)
+def refuse(cluster, method, path, answer=RBAC_DENIAL):
+    refuser = RequestDenier([(RequestPattern(method, path), answer)])
+    cluster.intercept_requests(refuser.respond)
     return refuser
 
 
@@ -95,7 +95,7 @@ def test_a_failed_startup_job_fails_the_claim_and_is_undone_only_if_it_ran(
     status, took = finish(cluster, claim, "failed")
     assert (status.reason, took) == (reason, pytest.approx(seconds, abs=1))
     assert detail in status.message
-    cluster.until("released", lambda: not cluster.fresh(claim).committed, within=60)
+    cluster.until("released", lambda: not cluster.refetch(claim).committed, within=60)
     assert cluster.commands() == commands
 
 
@@ -112,8 +112,10 @@ def test_a_job_past_its_deadline_whose_pod_does_not_stop_fails_the_claim_after_a
     cluster.client.patch(
         Job, job.name, NAMESPACE, MergePatch({"status": {"conditions": conditions}}), subresource="status"
     )
-    cluster.operator.before_turn()
-    cluster.operator.held.add(Job)  # The operator never sees the Failed condition, as with a pod that does not stop.
+    cluster.operator.sync_caches()
+    cluster.operator.paused_kinds.add(
+        Job
+    )  # The operator never sees the Failed condition, as with a pod that does not stop.
     status, took = finish(cluster, claim, "failed")
     assert (status.reason, took) == ("StartupJobTimeout", 7)
     assert "too late" in status.message
@@ -124,11 +126,11 @@ def test_a_deleted_startup_job_is_reported_once_and_not_run_again(cluster):
     claim = cluster.claim()
     cluster.run(3)
     (job,) = cluster.jobs()
-    committed = cluster.condition(cluster.fresh(claim), "MachineCommitted")
+    committed = cluster.condition(cluster.refetch(claim), "MachineCommitted")
     assert committed.message == f"Job {job.name} asked machine m to start"
     delete_jobs(cluster)
     cluster.run(1)
-    assert cluster.condition(cluster.fresh(claim), "JobLost").reason == "JobVanished"
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobVanished"
     assert finish(cluster, claim, "ready")[0].reason == "MachineReady"
     assert events(cluster, "JobVanished") == [f"Job {job.name} is gone, and nobody saw how it ended"]
     assert (cluster.commands(), is_locked(cluster)) == (["on"], False)
@@ -148,7 +150,7 @@ def test_a_startup_job_that_is_removed_after_its_ttl_is_not_reported_as_lost(clu
 
 def test_a_startup_job_that_is_missing_from_the_cache_is_not_reported_as_lost(cluster):
     cluster.machine(boot_seconds=5)
-    cluster.operator.held.add(Job)
+    cluster.operator.paused_kinds.add(Job)
     finish(cluster, cluster.claim(), "ready")
     assert (cluster.commands(), events(cluster, "JobVanished")) == (["on"], [])
 
@@ -175,14 +177,16 @@ def test_a_boot_waits_while_an_unrelated_job_has_the_name_of_its_startup_job(clu
 
 
 @pytest.mark.parametrize(
-    ("answer", "commands"), [(NO_RIGHT, []), (Answer(504, "Timeout", "no reply"), ["off"])], ids=["rejected", "unknown"]
+    ("answer", "commands"),
+    [(RBAC_DENIAL, []), (DenialResponse(504, "Timeout", "no reply"), ["off"])],
+    ids=["rejected", "unknown"],
 )
 def test_a_deleted_claim_needs_no_shutdown_only_if_its_startup_job_was_certainly_not_created(cluster, answer, commands):
     cluster.machine()
     refuser = refuse(cluster, "POST", ".*/jobs", answer)
     claim = cluster.claim()
     cluster.run(3)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     refuser.rules.clear()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=200)
     assert cluster.commands() == commands
@@ -193,7 +197,7 @@ def test_a_claim_deleted_while_its_image_is_missing_needs_no_shutdown(cluster):
     cluster.script("on", "m", image_missing=True)
     claim = cluster.claim()
     cluster.run(10)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     assert cluster.until("gone", lambda: cluster.phase(claim) == "gone") <= 3
     assert (cluster.commands(), cluster.jobs(), is_locked(cluster)) == ([], [], False)
 
@@ -205,7 +209,7 @@ def test_a_boot_whose_pod_is_rejected_is_retried_with_a_new_job(cluster):
     cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/pods", message="quota"))
     claim = cluster.claim()
     assert cluster.until("deferred", lambda: events(cluster, "ScaleUpDeferred")) == 4
-    assert (cluster.jobs(), cluster.fresh(claim).status.power_requested_at, is_locked(cluster)) == ([], None, False)
+    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at, is_locked(cluster)) == ([], None, False)
     cluster.plane.server.faults.clear()
     status, _ = finish(cluster, claim, "ready")
     assert (status.reason, status.attempt, cluster.commands()) == ("MachineReady", 1, ["on"])
@@ -222,8 +226,8 @@ def reclaim(cluster, _claim):
 @pytest.mark.parametrize(
     ("when", "change", "why", "commands"),
     [
-        (records_boot, Cluster.unclaim, "the law does not ask for StartNode any more", []),
-        (unsuspends_job, Cluster.unclaim, "its claim wants the machine no more", ["off"]),
+        (records_boot, VirtualCluster.delete_claim, "the law does not ask for StartNode any more", []),
+        (unsuspends_job, VirtualCluster.delete_claim, "its claim wants the machine no more", ["off"]),
         (unsuspends_job, reclaim, "the machine is in its owner's hands", []),
     ],
     ids=["claim deleted before", "claim deleted after", "reclaimed after"],
@@ -231,7 +235,7 @@ def reclaim(cluster, _claim):
 def test_a_startup_job_is_deleted_if_its_claim_ends_while_it_is_unsuspended(cluster, when, change, why, commands):
     cluster.machine()
     claim = cluster.claim()
-    Strike(cluster, when, does=lambda: change(cluster, claim))
+    RequestHook(cluster, when, action=lambda: change(cluster, claim))
     cluster.run(10)
     assert [text.partition(" was not released: ")[2] for text in events(cluster, "ScaleUpDeferred")] == [why]
     assert (cluster.commands(), is_locked(cluster)) == (commands, False)
@@ -239,31 +243,31 @@ def test_a_startup_job_is_deleted_if_its_claim_ends_while_it_is_unsuspended(clus
 
 def test_a_shutdown_job_is_deleted_if_a_claim_arrives_while_it_is_unsuspended(cluster):
     cluster.machine(boot_seconds=2)
-    cluster.unclaim(cluster.ready())
-    strike = Strike(cluster, unsuspends_job, does=lambda: cluster.claim_by_hand("new"))
+    cluster.delete_claim(cluster.ready())
+    strike = RequestHook(cluster, unsuspends_job, action=lambda: cluster.create_manual_claim("new"))
     cluster.run(10)
-    assert (strike.struck, cluster.commands()) == (True, ["on"])
+    assert (strike.triggered, cluster.commands()) == (True, ["on"])
 
 
 def test_a_startup_job_is_recreated_at_once_if_the_slot_changes_before_it_is_unsuspended(cluster):
     cluster.machine()
     cluster.machine("other", declare=False)
     edit = MergePatch({"spec": {"startupPodSpec": {"command": ["on", "other"]}}})
-    Strike(cluster, creates_job, does=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
+    RequestHook(cluster, creates_job, action=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
     claim = cluster.claim()
     cluster.run(3)
     assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
-    assert cluster.fresh(claim).status.job_name == cluster.jobs()[0].name
+    assert cluster.refetch(claim).status.job_name == cluster.jobs()[0].name
 
 
 def test_a_startup_job_waits_five_seconds_after_the_last_job_on_the_same_bmc(cluster):
     for name in ("m", "n"):
-        cluster.machine(name, slot=by_redfish(name))
+        cluster.machine(name, slot=redfish_slot_spec(name))
     cluster.claim("m")
     cluster.until("finished", lambda: any(job.finished for job in cluster.jobs()))
     claim = cluster.claim("n")
     cluster.run(2)
-    assert cluster.fresh(claim).status.power_requested_at is None
+    assert cluster.refetch(claim).status.power_requested_at is None
     cluster.run(5)
     first, second = cluster.jobs()
     assert (second.status.start_time - first.status.completion_time).total_seconds() == 5
@@ -277,7 +281,7 @@ def test_a_startup_job_waits_five_seconds_after_the_last_job_on_the_same_bmc(clu
     ("pool", "slot", "seconds", "message"),
     [
         ({"maxNodeProvisionTime": "133s"}, {}, 35, "node node-m did not register within 35s"),
-        ({}, by_redfish("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
+        ({}, redfish_slot_spec("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
     ],
     ids=["slow pool", "machine that sleeps"],
 )
@@ -309,13 +313,15 @@ def test_the_gate_timeout_counts_from_the_end_of_the_startup_job_if_the_node_reg
     assert finish(cluster, cluster.claim(), "failed")[1] == 34
 
 
-@pytest.mark.parametrize("answer", [NO_RIGHT, Answer(503, "ServiceUnavailable", "try later")], ids=["403", "503"])
+@pytest.mark.parametrize(
+    "answer", [RBAC_DENIAL, DenialResponse(503, "ServiceUnavailable", "try later")], ids=["403", "503"]
+)
 def test_a_claim_fails_with_the_api_error_if_its_node_cannot_be_labelled(cluster, answer):
     cluster.machine(boot_seconds=2)
     refuse(cluster, "PATCH", "/api/v1/nodes/node-m", answer)
     status, took = finish(cluster, cluster.claim(), "failed")
     assert status.reason == "ReadinessGateTimeout"
-    assert answer.words in status.message
+    assert answer.message in status.message
     assert took >= 27
 
 
@@ -337,14 +343,14 @@ def test_the_gate_stays_closed_for_a_node_that_is_usable_only_in_the_cache(clust
     cluster.script("on", "m", seconds=8)
     claim = cluster.claim()
     cluster.run(7)
-    opens = Strike(
+    opens = RequestHook(
         cluster,
         lambda method, target, _: method == "GET" and target.endswith("/nodes/node-m"),
         before=True,
-        does=lambda: cluster.taint(NOT_READY),
+        action=lambda: cluster.taint(NOT_READY),
     )
     cluster.run(8)
-    assert (opens.struck, cluster.phase(claim)) == (True, "booting")
+    assert (opens.triggered, cluster.phase(claim)) == (True, "booting")
     cluster.taint()
     cluster.run(1)
     assert cluster.phase(claim) == "ready"
@@ -354,8 +360,8 @@ def test_the_gate_stays_closed_for_a_claim_that_was_deleted_before_the_cache_sho
     cluster.machine(boot_seconds=4)
     claim = cluster.claim()
     cluster.run(2)
-    cluster.operator.held.add(NodeClaim)
-    cluster.unclaim(claim)
+    cluster.operator.paused_kinds.add(NodeClaim)
+    cluster.delete_claim(claim)
     cluster.run(16)
     assert (cluster.power(), cluster.phase(claim)) == ("up", "booting")
 
@@ -373,11 +379,11 @@ def test_a_node_that_is_the_machine_of_another_slot_fails_the_gate_and_is_not_la
     cluster.machine(dead=True)
     cluster.machine("b", boot_seconds=2, says=IDS)
     cluster.ready("b")
-    cluster.in_loop(cluster.at("b").cut_power)
+    cluster.call_in_loop(cluster.at("b").cut_power)
     cluster.client.delete(CoreNode, "node-b", None)
-    cluster.rename("b", "node-m")
+    cluster.rename_node("b", "node-m")
     claim = cluster.claim()
-    cluster.in_loop(cluster.at("b").press_button)
+    cluster.call_in_loop(cluster.at("b").press_button)
     status, _ = finish(cluster, claim, "failed")
     assert (status.reason, "slot lab/b" in status.message) == ("ReadinessGateTimeout", True)
     assert names.LABEL_NODE not in cluster.node().metadata.labels
@@ -411,7 +417,7 @@ def claim_running_machine(cluster, **spec):
     cluster.kill()
     cluster.machine(on=True, boot_seconds=2)
     cluster.run(5)
-    claim = cluster.claim_by_hand("mine", **spec)
+    claim = cluster.create_manual_claim("mine", **spec)
     cluster.start()
     return claim
 
@@ -421,8 +427,8 @@ def test_a_running_machine_is_adopted_after_one_lock_timeout_or_at_once_on_reque
     claim = claim_running_machine(cluster, call=call)
     status, took = finish(cluster, claim, "ready")
     assert (status.reason, took, status.power_requested_at) == ("MachineAdopted", pytest.approx(seconds, abs=1), None)
-    assert cluster.condition(cluster.fresh(claim), "MachineCommitted").message == "machine m was on already"
-    assert (cluster.commands(), cluster.fresh(claim).committed) == ([], True)
+    assert cluster.condition(cluster.refetch(claim), "MachineCommitted").message == "machine m was on already"
+    assert (cluster.commands(), cluster.refetch(claim).committed) == ([], True)
 
 
 def test_a_running_machine_without_a_readable_lease_is_adopted_a_minute_later(cluster):
@@ -436,7 +442,7 @@ def leave_old_node(cluster):
     cluster.kill()
     cluster.machine(on=True, boot_seconds=2)
     cluster.run(5)
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(60)
     return cluster.node()
 
@@ -461,9 +467,9 @@ def test_a_claim_deleted_before_the_cache_shows_it_powers_nothing_on(cluster):
     cluster.machine()
     cluster.run(1)
     claim = cluster.claim()
-    cluster.operator.before_turn()
-    cluster.operator.held.add(NodeClaim)
-    cluster.unclaim(claim)
-    cluster.claim_by_hand(claim.name)
+    cluster.operator.sync_caches()
+    cluster.operator.paused_kinds.add(NodeClaim)
+    cluster.delete_claim(claim)
+    cluster.create_manual_claim(claim.name)
     cluster.run(3)
     assert (cluster.jobs(), is_locked(cluster), cluster.claims()[0].committed) == ([], False, False)

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.operator import Died
+from virtual.operator import OperatorKilled
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import ClaimCondition, Node, SlotCondition
@@ -83,13 +83,13 @@ def test_a_breaker_is_one_for_machines_of_different_pools(cluster):
 def test_who_waits_says_for_what_and_does_not_when_it_goes_on(cluster):
     machines(cluster, names=("a", "b"))
     _, second = claim_each(cluster, ("a", "b"))
-    for told in (cluster.condition(cluster.fresh(second), ClaimCondition.WAITING), waits(cluster, "b")):
+    for told in (cluster.condition(cluster.refetch(second), ClaimCondition.WAITING), waits(cluster, "b")):
         assert told.reason == "CircuitBusy"
         assert 'circuit "garage"' in told.message
     assert (cluster.phase(second), cluster.commands("b")) == ("pending", [])
     cluster.until("asked", lambda: asked(cluster, "b"))
     cluster.run(2)
-    assert cluster.condition(cluster.fresh(second), ClaimCondition.WAITING) is None
+    assert cluster.condition(cluster.refetch(second), ClaimCondition.WAITING) is None
     assert waits(cluster, "b") is None
 
 
@@ -102,7 +102,7 @@ def waits(cluster, name):
 def test_a_boot_that_waits_for_longer_than_a_boot_may_take_does_not_fail_by_its_deadline(cluster):
     machines(cluster)
     for name in NAMES:
-        cluster.behave(name, boot_seconds=280.0)
+        cluster.set_behaviour(name, boot_seconds=280.0)
     claims = claim_each(cluster)
     serve(cluster, claims, 1)
     assert cluster.seconds > cluster.settings.boot_budget + 280
@@ -114,19 +114,19 @@ def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(clu
     machines(cluster, names=("a", "b"), boot_seconds=10.0)
     claim_each(cluster, ("a",))
     now = cluster.clock.now()
-    claim = cluster.claim_by_hand("queued", "b", deadlineAt=(now + timedelta(seconds=left)).isoformat())
+    claim = cluster.create_manual_claim("queued", "b", deadlineAt=(now + timedelta(seconds=left)).isoformat())
     cluster.run(0.5)
-    assert cluster.fresh(claim).spec.deadline_at == now + timedelta(seconds=extended)
-    assert cluster.condition(cluster.fresh(claim), "Waiting")
+    assert cluster.refetch(claim).spec.deadline_at == now + timedelta(seconds=extended)
+    assert cluster.condition(cluster.refetch(claim), "Waiting")
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
-    waiting = cluster.fresh(claim).condition("Waiting")
+    waiting = cluster.refetch(claim).condition("Waiting")
     assert (waiting.status, waiting.reason) == ("False", "WaitOver")
 
 
 @pytest.mark.requirement("CLAIM-176")
 def test_a_boot_that_never_ends_holds_the_others_up_until_its_own_deadline(cluster):
     machines(cluster, names=("a", "b"))
-    cluster.behave("a", boot_seconds=100000.0)
+    cluster.set_behaviour("a", boot_seconds=100000.0)
     first, second = claim_each(cluster, ("a", "b"))
     cluster.run(360)
     assert (cluster.phase(first), asked(cluster, "b")) == ("booting", [])
@@ -141,7 +141,7 @@ def test_an_old_claim_that_something_else_holds_up_holds_nobody_up(cluster):
     machines(cluster, names=("a", "b"))
     lock = {"homelab-autoscaler.dev/operation-lock": "scale-up", "homelab-autoscaler.dev/lock-owner": "somebody"}
     cluster.client.patch(Node, "a", NAMESPACE, MergePatch({"metadata": {"annotations": lock}}))
-    cluster.claim_by_hand("old", "a")
+    cluster.create_manual_claim("old", "a")
     cluster.run(30)
     claim = cluster.claim("b")
     cluster.until("asked", lambda: asked(cluster, "b"), within=20)
@@ -154,7 +154,7 @@ def test_an_old_claim_that_something_else_holds_up_holds_nobody_up(cluster):
 def test_a_claim_that_is_withdrawn_while_it_waits_leaves_its_turn_to_the_next(cluster):
     machines(cluster, names=("a", "b", "c"))
     first, second, third = claim_each(cluster, ("a", "b", "c"))
-    cluster.unclaim(second)
+    cluster.delete_claim(second)
     cluster.until("ready", lambda: cluster.phase(third) == "ready", within=200)
     assert cluster.phase(first) == "ready"
     assert cluster.commands("b") == []
@@ -197,7 +197,7 @@ class OtherManager:
             self._writes += 1
             if self._writes == self._dies_at:
                 self.died = True
-                raise Died
+                raise OperatorKilled
 
 
 @pytest.mark.requirement("CLAIM-175")
@@ -211,7 +211,7 @@ def test_a_boot_that_another_manager_began_unseen_is_found_before_the_command_le
     if other.died:
         cluster.restart()
     else:
-        told = [entry.message for entry in cluster.said if entry.reason == "ScaleUpDeferred"]
+        told = [entry.message for entry in cluster.reported if entry.reason == "ScaleUpDeferred"]
         assert any('was not released: circuit "garage"' in message for message in told)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
     assert (cluster.commands("a"), cluster.commands("b")) == ([], ["on"])
@@ -225,7 +225,7 @@ def test_machines_of_a_pool_are_asked_as_far_apart_as_was_set(cluster):
     cluster.run(1)
     claims = claim_each(cluster, apart=1)
     cluster.run(3)
-    assert cluster.condition(cluster.fresh(claims[1]), ClaimCondition.WAITING).reason == "BootSpacing"
+    assert cluster.condition(cluster.refetch(claims[1]), ClaimCondition.WAITING).reason == "BootSpacing"
     assert serve(cluster, claims, 4) == list(NAMES)
     begun = [asked(cluster, name)[0] for name in NAMES]
     assert all(45 <= (later - sooner).total_seconds() <= 50 for sooner, later in pairwise(begun))
@@ -249,7 +249,7 @@ def test_waiting_claims_boot_oldest_first_as_soon_as_the_circuit_is_free_after_a
     cluster.run(10)
     cluster.start()
     assert serve(cluster, claims, 1, within=40) == ["a", "c", "b"]
-    statuses = [cluster.fresh(claim).status for claim in claims]
+    statuses = [cluster.refetch(claim).status for claim in claims]
     assert all((later.started_at - sooner.ready_at).total_seconds() <= 1 for sooner, later in pairwise(statuses))
     assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None
     assert "ScaleUpDeferred" not in cluster.reasons()

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
-from installed.world import kubectl
+from installed.cluster import kubectl
 
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_simulation.machines.spec import Firmware
@@ -28,12 +28,12 @@ def test_the_documented_patch_starts_the_spent_shutdowns_anew_while_their_jobs_a
     scene = scene_of(settings=quick(off_settle=2, shutdown_pause=600), power_off=Firmware.REFUSE)
     scene.manager()
     claim = scene.ready()
-    scene.pool.unclaim(claim)
+    scene.pool.delete_claim(claim)
     scene.pool.until("the attempts are spent", lambda: _human(scene, claim) == "True")
     spent = [job.name for job in scene.pool.jobs() if "-shutdown-" in job.name]
     assert (len(spent), scene.commands) == (3, ["on", "off", "off", "off"])
 
-    scene.world.behave(scene.machine, power_off=Firmware.OBEY)
+    scene.world.set_behaviour(scene.machine, power_off=Firmware.OBEY)
     kubectl(
         "patch",
         "nodeclaim",
@@ -47,7 +47,7 @@ def test_the_documented_patch_starts_the_spent_shutdowns_anew_while_their_jobs_a
         kubeconfig=scene.world.kubeconfig,
     )
 
-    scene.until_at_rest()
+    scene.until_off_and_idle()
     assert scene.commands[:5] == ["on", *["off"] * 4]
     results = [entry.result for entry in scene.world.ledger(scene.machine)]
     assert results[1:5] == [*["refused"] * 3, "accepted"]

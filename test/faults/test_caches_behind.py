@@ -1,7 +1,7 @@
 """A cache that is behind for minutes: what it does not show was done, and is not looked for without a pause."""
 
 import pytest
-from virtual.rest import commands_of_jobs
+from virtual.queries import job_commands
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import NodeClaim
@@ -23,15 +23,15 @@ def test_a_claim_that_became_ready_unseen_is_not_asked_for_without_a_pause(clust
     cluster.machine()
     claim = cluster.claim()
     cluster.run(5)
-    cluster.operator.held.update(behind)
+    cluster.operator.paused_kinds.update(behind)
     counted = reads(cluster)
     cluster.run(600)
     assert len(counted) < 10 * 600, "a few a second at most"
-    cluster.operator.held.clear()
+    cluster.operator.paused_kinds.clear()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.run(5)
     assert cluster.slot().status.phase == "ready"
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.requirement("FIELD-139")
@@ -39,12 +39,12 @@ def test_a_claim_that_became_ready_unseen_is_not_asked_for_without_a_pause(clust
 def test_a_shutdown_that_is_not_seen_is_sent_once_and_not_looked_for_without_a_pause(cluster, behind):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("told", lambda: "off" in cluster.commands(), step=0.25)
-    cluster.operator.held.update(behind)
+    cluster.operator.paused_kinds.update(behind)
     counted = reads(cluster)
     cluster.run(600)
     assert len(counted) < 10 * 600
-    cluster.operator.held.clear()
+    cluster.operator.paused_kinds.clear()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]

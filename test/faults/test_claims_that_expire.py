@@ -6,10 +6,10 @@ On virtual time: a boot takes about a minute.
 from datetime import timedelta
 
 import pytest
-from virtual.cluster import NAMESPACE, Cluster
-from virtual.operator import Died
-from virtual.rest import at_rest
-from virtual.strikes import Strike
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, NodeClaim
@@ -33,7 +33,7 @@ def move(cluster, claim, seconds):
 
 def ends_well(cluster, commands, reason="Expired"):
     """The machine was sent just that, is off and free, and its slot remembers why, and no failure."""
-    cluster.until("over", lambda: cluster.slot().status.last_claim is not None and at_rest(cluster))
+    cluster.until("over", lambda: cluster.slot().status.last_claim is not None and is_off_and_idle(cluster))
     assert cluster.commands() == commands
     last = cluster.slot().status.last_claim
     assert (last.phase, last.reason, last.streak_at) == ("completed", reason, None)
@@ -47,11 +47,11 @@ def test_when_its_time_is_over_a_machine_is_drained_and_switched_off(cluster):
     claim = for_a_while(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.pod("app")
-    cluster.budget("keep", {"app": "app"})
+    cluster.create_pdb("keep", {"app": "app"})
     cluster.run((claim.spec.expires_at - cluster.time.now()).total_seconds() - 2)
-    assert (cluster.fresh(claim).marked, cluster.node().spec.unschedulable) == (False, False)
+    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (False, False)
     cluster.run(4)
-    assert (cluster.fresh(claim).marked, cluster.node().spec.unschedulable) == (True, True)
+    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (True, True)
     assert cluster.commands() == ["on"]  # The pod has the time that the pool gives it.
     ends_well(cluster, ["on", "off"])
 
@@ -73,7 +73,7 @@ def test_a_claim_whose_boot_had_not_begun_ends_and_its_machine_is_never_asked(cl
     cluster.run(WANTED + 5)
     cluster.start()
     cluster.until("ended", lambda: cluster.phase(claim) == "completed", within=5)
-    assert "no boot had begun" in cluster.fresh(claim).status.message
+    assert "no boot had begun" in cluster.refetch(claim).status.message
     ends_well(cluster, [])
 
 
@@ -87,7 +87,7 @@ def test_a_manager_that_was_away_at_the_instant_ends_the_claim_when_it_is_back(c
     cluster.kill()
     cluster.run(away)
     cluster.start()
-    cluster.until("withdrawn", lambda: cluster.fresh(claim).marked, within=5)
+    cluster.until("withdrawn", lambda: cluster.refetch(claim).deleting, within=5)
     ends_well(cluster, ["on", "off"])
 
 
@@ -97,7 +97,7 @@ def test_a_claim_that_was_withdrawn_before_keeps_its_reason_when_its_time_ends_i
     claim = for_a_while(cluster, 200)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.pod("app")
-    cluster.budget("keep", {"app": "app"})
+    cluster.create_pdb("keep", {"app": "app"})
     cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
     cluster.until("time over", lambda: cluster.time.now() > claim.spec.expires_at + timedelta(seconds=10))
     assert cluster.commands() == ["on"]
@@ -113,12 +113,12 @@ def test_an_end_that_is_moved_counts_as_if_it_had_always_been_there(cluster, lon
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     move(cluster, claim, longer)
     cluster.run(WANTED + 60)
-    assert (cluster.phase(claim), cluster.fresh(claim).marked) == ("ready", False)
+    assert (cluster.phase(claim), cluster.refetch(claim).deleting) == ("ready", False)
     move(cluster, claim, 30)
     cluster.run(28)
-    assert not cluster.fresh(claim).marked
+    assert not cluster.refetch(claim).deleting
     cluster.run(4)
-    assert cluster.fresh(claim).marked
+    assert cluster.refetch(claim).deleting
     ends_well(cluster, ["on", "off"])
 
 
@@ -133,10 +133,10 @@ def test_more_time_that_is_given_in_the_last_instant_is_given(cluster):
     cluster.machine()
     claim = for_a_while(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    strike = Strike(cluster, deletes_claim, before=True, does=lambda: move(cluster, claim, WANTED))
-    cluster.until("struck", lambda: strike.struck)
+    strike = RequestHook(cluster, deletes_claim, before=True, action=lambda: move(cluster, claim, WANTED))
+    cluster.until("struck", lambda: strike.triggered)
     cluster.run(60)
-    assert (cluster.phase(claim), cluster.fresh(claim).marked, cluster.commands()) == ("ready", False, ["on"])
+    assert (cluster.phase(claim), cluster.refetch(claim).deleting, cluster.commands()) == ("ready", False, ["on"])
     ends_well(cluster, ["on", "off"])
 
 
@@ -150,10 +150,10 @@ def test_a_machine_is_not_asked_to_start_for_a_claim_whose_time_ended_before_the
     cluster.machine()
     cluster.run(1)
     claims = []
-    strike = Strike(cluster, makes_job, does=lambda: move(cluster, claims[0], -1))
+    strike = RequestHook(cluster, makes_job, action=lambda: move(cluster, claims[0], -1))
     claims.append(for_a_while(cluster))
-    cluster.until("struck", lambda: strike.struck)
-    cluster.until("over", lambda: at_rest(cluster))
+    cluster.until("struck", lambda: strike.triggered)
+    cluster.until("over", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == []
     assert cluster.slot().status.last_claim.reason == "Expired"
 
@@ -163,7 +163,7 @@ def test_a_schedule_goes_on_with_a_machine_that_somebody_had_until_then(cluster)
     cluster.machine()
     claim = for_a_while(cluster)  # Until 09:10; the window is open from 09:05 to 09:20.
     cluster.schedule()
-    cluster.until("over", lambda: cluster.fresh(claim) is None)
+    cluster.until("over", lambda: cluster.refetch(claim) is None)
     cluster.until("claimed", lambda: any(one.wants_machine for one in cluster.claims()), within=300)
     assert cluster.claims()[0].spec.call == "Schedule"
 
@@ -187,12 +187,12 @@ class Killer:
         self.writes += 1
         if self.writes == self._at:
             self.struck = True
-            raise Died
+            raise OperatorKilled
 
 
 def play(at, *, after):
     """A claim whose time ends, with a manager that dies at one of its writes from then on; how many there were."""
-    with Cluster() as cluster:
+    with VirtualCluster() as cluster:
         cluster.start()
         cluster.machine()
         claim = for_a_while(cluster, 120)

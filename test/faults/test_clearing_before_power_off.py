@@ -5,8 +5,8 @@ another one. Each of it leads back to the drain, and the drain's limit leads out
 """
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -48,13 +48,13 @@ def withdrawn(cluster, **group):
     cluster.group(**group)
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     return claim
 
 
 def ends_well(cluster, claim):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -69,8 +69,8 @@ def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_com
             uncordon(cluster, thoroughly="untainted" in opened)
         cluster.pod("late")
 
-    strike = Strike(cluster, makes_shutdown_job, does=None if killed else arrive, kills=killed)
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, action=None if killed else arrive, kills=killed)
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     if killed:
         cluster.kill()
         arrive()
@@ -84,7 +84,7 @@ def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_com
     assert digest is not None
     assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1"], "it was no attempt"
     if not killed:
-        said = [entry.message for entry in cluster.said if entry.reason == "ScaleDownDeferred"]
+        said = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
         assert any(("not cordoned" if "untainted" in opened else "lab/late") in message for message in said)
 
 
@@ -92,25 +92,25 @@ def test_a_pod_that_came_between_job_and_release_is_evicted_before_the_power_com
 @pytest.mark.requirement("FAULT-81")
 def test_a_job_that_went_back_to_the_drain_is_not_counted_as_an_attempt(cluster):
     claim = withdrawn(cluster)
-    strike = Strike(cluster, makes_shutdown_job, does=lambda: (cluster.pod("late"), no_evictions(cluster)))
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, action=lambda: (cluster.pod("late"), no_evictions(cluster)))
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     cluster.run(60)
     assert cluster.jobs() == [job for job in cluster.jobs() if "startup" in job.name]
-    assert cluster.fresh(claim).status.shutdown_attempts == 0
+    assert cluster.refetch(claim).status.shutdown_attempts == 0
     assert "lab/late" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
     cluster.until("off", lambda: "off" in cluster.commands(), within=300)
-    assert cluster.fresh(claim).status.shutdown_attempts == 1
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
     ends_well(cluster, claim)
 
 
 def test_a_machine_that_nobody_asked_for_is_drained_again_and_counted_once(cluster):
     cluster.machine(on=True)
-    strike = Strike(cluster, makes_shutdown_job, does=lambda: cluster.pod("late"))
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     cluster.until("off", lambda: "off" in cluster.commands())
     assert asked_to_go(cluster, "late")
     assert '"attempts":1' in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["off"]
 
 
@@ -120,7 +120,7 @@ def test_the_drain_of_a_machine_that_nobody_asked_for_counts_one_attempt_however
     cluster.machine(on=True)
     cluster.until("it joins", lambda: cluster.node() is not None)
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
+    cluster.create_pdb("app", {"app": "app"})
     cluster.until("off", lambda: "off" in cluster.commands())
     assert [job.name for job in cluster.jobs()] == ["m-shutdown-1"]
     assert "ShutdownAttemptLimitReached" not in cluster.reasons()
@@ -142,8 +142,8 @@ def test_pods_that_stay_by_design_past_the_limit_do_not_hold_the_release(cluster
 @pytest.mark.parametrize("force", [True, False])
 def test_a_limit_that_passed_while_nobody_led_leads_to_the_release(cluster, force):
     claim = withdrawn(cluster, drain={"timeout": "3m", "force": force})
-    strike = Strike(cluster, makes_shutdown_job, kills=True)
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, kills=True)
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     cluster.kill()
     cluster.pod("late")
     no_evictions(cluster)
@@ -162,7 +162,7 @@ def test_a_cordon_that_somebody_else_set_first_is_as_good_as_ours(cluster, who):
     cluster.pod("app")
     taints = [{"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}] if "auto" in who else []
     patch_node(cluster, spec={"unschedulable": True, "taints": taints})
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
     assert asked_to_go(cluster, "app")
     ends_well(cluster, claim)
@@ -177,10 +177,10 @@ def test_a_node_that_is_gone_leaves_nothing_to_drain(cluster, moment):
         cluster.kill()
         cluster.client.delete(CoreNode, "node-m")
         cluster.start()
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     else:
-        cluster.unclaim(claim)
-        Strike(cluster, makes_shutdown_job, does=lambda: cluster.client.delete(CoreNode, "node-m"))
+        cluster.delete_claim(claim)
+        RequestHook(cluster, is_job_creation, action=lambda: cluster.client.delete(CoreNode, "node-m"))
     cluster.until("off", lambda: "off" in cluster.commands(), within=120)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
@@ -188,11 +188,11 @@ def test_a_node_that_is_gone_leaves_nothing_to_drain(cluster, moment):
 @pytest.mark.slow
 def test_a_kubelet_that_fell_silent_between_job_and_release_leaves_nothing_to_wait_for(cluster):
     claim = withdrawn(cluster)
-    strike = Strike(cluster, makes_shutdown_job, kills=True)
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, kills=True)
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     cluster.kill()
     cluster.pod("late")
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(120)
     cluster.start()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
@@ -212,7 +212,7 @@ def test_a_node_of_another_uid_between_job_and_release_is_drained_as_well(cluste
         cluster.client.patch(CoreNode, "node-m", None, status, subresource="status")
         cluster.pod("late")
 
-    Strike(cluster, makes_shutdown_job, does=replace)
+    RequestHook(cluster, is_job_creation, action=replace)
     cluster.until("off", lambda: "off" in cluster.commands(), within=360)
     assert asked_to_go(cluster, "late")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -229,7 +229,7 @@ def test_somebody_elses_uncordon_during_a_drain_is_an_event_and_the_cordon_is_se
     uncordon(cluster)
     cluster.run(3)
     assert cluster.node().spec.unschedulable
-    said = [entry for entry in cluster.said if entry.reason == "CordonRestored"]
+    said = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
     assert len(said) == 1
     assert "node-m" in said[0].message
     ends_well(cluster, claim)
@@ -257,7 +257,7 @@ def test_restarts_do_not_move_the_limit_of_a_drain_whose_cordon_is_refused(clust
     claim = cluster.ready()
     cluster.group(drain={"timeout": "3m", "force": True})
     cluster.plane.server.faults.add(fault)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     began = cluster.seconds
     while "off" not in cluster.commands():
         assert cluster.seconds - began < 210, cluster.describe()
@@ -282,7 +282,7 @@ def test_a_cordon_that_is_refused_is_a_reason_then_a_wait_then_as_past_the_limit
     cluster.plane.server.faults.add(
         Fault(kind="error", code=code, verb="patch", resource="/nodes", user=MANAGER, message="nodes are frozen")
     )
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     began = cluster.seconds
     cluster.run(2)
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
@@ -293,7 +293,7 @@ def test_a_cordon_that_is_refused_is_a_reason_then_a_wait_then_as_past_the_limit
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
     assert 170 <= cluster.seconds - began <= 200
     assert asked_to_go(cluster, "app") is force
-    (said,) = [entry for entry in cluster.said if entry.reason == "DrainForced"]
+    (said,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "nodes are frozen" in said.message
     assert "lab/app" in said.message
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -306,7 +306,7 @@ def test_a_cordon_that_is_refused_no_more_is_set_within_moments(cluster):
     rule = cluster.plane.server.faults.add(
         Fault(kind="error", code=403, verb="patch", resource="/nodes", user=MANAGER, message="nodes are frozen")
     )
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(60)
     assert cluster.commands() == ["on"]
     cluster.plane.server.faults.remove(rule)
@@ -322,8 +322,8 @@ def test_a_node_that_became_protected_between_job_and_release_is_not_switched_of
     def promote():
         patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
 
-    strike = Strike(cluster, makes_shutdown_job, does=None if killed else promote, kills=killed)
-    cluster.until("the Job is made", lambda: strike.struck, step=0.1)
+    strike = RequestHook(cluster, is_job_creation, action=None if killed else promote, kills=killed)
+    cluster.until("the Job is made", lambda: strike.triggered, step=0.1)
     if killed:
         cluster.kill()
         promote()
@@ -339,19 +339,19 @@ def test_a_node_that_became_protected_between_job_and_release_is_not_switched_of
 @pytest.mark.requirement("FIELD-156")
 def test_a_machine_whose_node_the_cache_has_not_seen_is_drained_by_what_the_api_server_shows(cluster):
     cluster.machine()
-    cluster.operator.held.add(CoreNode)
+    cluster.operator.paused_kinds.add(CoreNode)
     claim = cluster.claim()
     cluster.until("it registers", lambda: cluster.node() is not None)
     cluster.run(10)
     cluster.pod("app", labels={"app": "db"})
-    cluster.budget("keep", {"app": "db"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("keep", {"app": "db"})
+    cluster.delete_claim(claim)
     cluster.run(60)
     assert cluster.node().spec.unschedulable
     assert "off" not in cluster.commands()
     made = [write for write in cluster.writes() if write.resource == "jobs" and "shutdown" in str(write.name)]
     assert made == [], "a Job that the second read sends back is none to be made"
     cluster.until("past the drain's limit", lambda: "off" in cluster.commands(), within=400)
-    cluster.operator.held.clear()
-    cluster.until("at rest", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.operator.paused_kinds.clear()
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]

@@ -2,13 +2,13 @@
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.rest import commands_of_jobs
+from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, SlotCondition
-from homelab_autoscaler.install.pool import pool_of
-from homelab_autoscaler.reclaim.protection import Protection
+from homelab_autoscaler.install.pool import generate_pool
+from homelab_autoscaler.reclaim.eject import ReclaimProtection
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -45,9 +45,9 @@ MARKERS = ADMIN_ONLY | KUBELET_WRITABLE | WORKERS
 def test_only_workers_get_a_slot_and_only_admin_markers_block_a_reclaim(name):
     body = MARKERS[name]
     node = CoreNode.from_json({**body, "metadata": {"name": "n", **body.get("metadata", {})}})
-    pool = pool_of([node], [], frozenset(), "pool", NAMESPACE, "redfish")
+    pool = generate_pool([node], [], frozenset(), "pool", NAMESPACE, "redfish")
     assert bool(pool.objects) == (name in WORKERS)
-    assert bool(Protection().of(node)) == (name in ADMIN_ONLY)
+    assert bool(ReclaimProtection().protection_reason(node)) == (name in ADMIN_ONLY)
 
 
 def ready_and_marked(cluster, name):
@@ -61,15 +61,15 @@ def ready_and_marked(cluster, name):
 def test_marked_node_stays_on_unless_allowed_and_is_never_deleted(cluster, name):
     claim = ready_and_marked(cluster, name)
     uid = cluster.node().uid
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(120)
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
     assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED).status == "True"
 
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"allowControlPlane": True}}))
     cluster.until("off", lambda: cluster.slot().status.phase == "off", step=5)
     cluster.ready()
-    assert commands_of_jobs(cluster) == ["on", "off", "on"]
+    assert job_commands(cluster) == ["on", "off", "on"]
     assert cluster.node().uid == uid
 
 

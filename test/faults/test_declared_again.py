@@ -1,15 +1,15 @@
 """What Git does to objects while the operator works on them. On virtual time, with true numbers."""
 
 import pytest
-from virtual.cluster import at_once
-from virtual.rest import at_rest
+from virtual.cluster import run_sync
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.cli.still_on import still_on
-from homelab_autoscaler.facts.snapshot import take_what_is_left
+from homelab_autoscaler.cli.output.status_table import powered_on_machines
 from homelab_autoscaler.runtime import ApplyPatch, MergePatch
-from kube_sandbox import resources
+from homelab_autoscaler.views.snapshot import read_remaining_objects
+from kube_sandbox.apimachinery import resources
 
 pytestmark = pytest.mark.faults
 
@@ -37,7 +37,7 @@ def test_a_slot_whose_annotations_are_stripped_by_git_is_powered_as_if_they_were
             and not claim_is_marked(cluster, claim)
             and (when != "while it serves" or stripped)
         ):
-            cluster.unclaim(claim)
+            cluster.delete_claim(claim)
         if not stripped and STRIPPED[when](cluster, claim):
             strip(cluster)
             stripped = True
@@ -45,13 +45,13 @@ def test_a_slot_whose_annotations_are_stripped_by_git_is_powered_as_if_they_were
             break
         cluster.run(0.5)
     assert stripped
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 def claim_is_marked(cluster, claim):
-    found = cluster.fresh(claim)
-    return found is None or found.marked
+    found = cluster.refetch(claim)
+    return found is None or found.deleting
 
 
 def strip(cluster):
@@ -74,11 +74,11 @@ def test_a_manifest_that_is_applied_again_every_half_minute_changes_nothing(clus
     apply(cluster, body)
     cluster.run(300)
     assert cluster.slot().metadata.resource_version == version, "neither Git nor the operator has anything to write"
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     for _ in range(20):
         apply(cluster, body)
         cluster.run(30)
-    assert at_rest(cluster)
+    assert is_off_and_idle(cluster)
     assert cluster.commands() == ["on", "off"]
     assert cluster.slot().spec.to_json() == declared, "what Git owns is written by nobody of ours"
     assert cluster.slot().metadata.generation == 1
@@ -95,7 +95,7 @@ def apply(cluster, body):
 @pytest.mark.parametrize("on", [False, True])
 def test_a_slot_and_a_claim_applied_before_their_group_wait_for_it(cluster, on):
     cluster.machine(on=on, group="late", boot_seconds=30)
-    claim = cluster.claim_by_hand("early", group="late")
+    claim = cluster.create_manual_claim("early", group="late")
     cluster.run(600)
     assert cluster.condition(cluster.slot(), "UnknownGroup").reason == "GroupNotFound"
     assert cluster.phase(claim) == "pending"
@@ -115,15 +115,15 @@ def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a
     """No Job can be created in a namespace that is being deleted, so a person has the next word."""
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    said = cluster.until("it says so", lambda: cluster.condition(cluster.fresh(claim), "NeedsHuman"))
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    said = cluster.until("it says so", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
     assert said <= 120
-    assert cluster.condition(cluster.fresh(claim), "NeedsHuman").reason == "NamespaceTerminating"
+    assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "NamespaceTerminating"
     cluster.until("the slot too", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
     assert (cluster.commands(), cluster.power()) == (["on"], "up")
     cluster.run(120)
     assert (cluster.phase(claim), claim_is_marked(cluster, claim)) == ("ready", True)
-    for found in (cluster.fresh(claim), cluster.slot()):
+    for found in (cluster.refetch(claim), cluster.slot()):
         note = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: found.uid}}}
         cluster.client.patch(type(found), found.name, "lab", MergePatch(note))
     cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
@@ -135,9 +135,9 @@ def test_a_namespace_deleted_before_its_machines_are_off_says_so_and_goes_when_a
 def test_a_namespace_deleted_before_its_machines_are_off_goes_when_they_are_switched_off_by_hand(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("it says so", lambda: cluster.condition(cluster.fresh(claim), "NeedsHuman"))
-    cluster.in_loop(lambda: cluster.at("m").press_button() and None)
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.until("it says so", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
+    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
     cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
     assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the second one is the hand's"
 
@@ -148,13 +148,13 @@ def test_whatever_is_taken_away_first_the_machines_that_are_still_on_can_be_list
     for name in ("on", "silent", "off"):
         cluster.machine(name)
     claims = {name: cluster.ready(name) for name in ("on", "silent", "off")}
-    cluster.unclaim(claims["off"])
-    cluster.until("off", lambda: at_rest(cluster, "off"))
-    cluster.behave("silent", kubelet_hung=True)
+    cluster.delete_claim(claims["off"])
+    cluster.until("off", lambda: is_off_and_idle(cluster, "off"))
+    cluster.set_behaviour("silent", kubelet_hung=True)
     cluster.run(120)
     assert listed(cluster) == {"node-on": "on", "node-silent": "maybe"}
     cluster.kill()
-    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     assert listed(cluster) == {"node-on": "on", "node-silent": "maybe"}
     for kind in (Group, Node, NodeClaim):
         for found in cluster.client.list(kind, "lab").items:
@@ -164,11 +164,13 @@ def test_whatever_is_taken_away_first_the_machines_that_are_still_on_can_be_list
     assert listed(cluster) == {"node-on": "on", "node-silent": "maybe"}
     for kind in (Group, Node, NodeClaim, NodeReclaim):
         target = resources.path(resources.CRDS, name=f"{kind.resource.plural}.{names.GROUP}")
-        cluster.in_loop(lambda target=target: at_once(cluster.plane.server.local().delete(target)))
+        cluster.call_in_loop(lambda target=target: run_sync(cluster.plane.server.local().delete(target)))
     cluster.run(30)
     assert listed(cluster) == {"node-on": "on", "node-silent": "maybe"}
 
 
 def listed(cluster):
     """What `homelab-autoscaler status --on` prints."""
-    return {machine.node: machine.power for machine in still_on(take_what_is_left(cluster.client, "lab"))}
+    return {
+        machine.node: machine.power for machine in powered_on_machines(read_remaining_objects(cluster.client, "lab"))
+    }

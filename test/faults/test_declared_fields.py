@@ -8,8 +8,8 @@ and boots when somebody does.
 import re
 
 import pytest
-from declared import VALUES, fields, patched
-from virtual.rest import at_rest
+from spec_fields import EDGE_CASE_VALUES, patch_for_field, spec_field_paths
+from virtual.queries import is_off_and_idle
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
@@ -46,11 +46,11 @@ class Life:
             return
         self.cluster.until("ready", lambda: self.cluster.phase(self.claim) == "ready")
         if self.phase == "shutting down":
-            self.cluster.unclaim(self.claim)
+            self.cluster.delete_claim(self.claim)
             self.cluster.until("the power-off was sent", lambda: self.cluster.power() == "stopping")
 
     def there(self):
-        if self.claim is None or self.cluster.fresh(self.claim) is None:
+        if self.claim is None or self.cluster.refetch(self.claim) is None:
             return False
         if self.phase == "ready":
             return self.cluster.phase(self.claim) == "ready"
@@ -59,9 +59,9 @@ class Life:
     def rest(self):
         """Nobody wants the machine: it has to end off."""
         for claim in self.cluster.claims():
-            if claim.live and not claim.marked:
-                self.cluster.unclaim(claim)
-        self.cluster.until("at rest", lambda: at_rest(self.cluster, by_us=False), within=4 * 3600, step=10.0)
+            if claim.active and not claim.deleting:
+                self.cluster.delete_claim(claim)
+        self.cluster.until("at rest", lambda: is_off_and_idle(self.cluster, by_us=False), within=4 * 3600, step=10.0)
 
     def put_back(self, kind):
         current = self.of(kind).to_json()
@@ -92,12 +92,12 @@ def test_a_spoilt_field_is_refused_by_name_or_does_no_harm(cluster, kind, phase)
     if model is NodeClaim and phase == "off":
         life.phase = "ready"
     taken = refused = 0
-    for path in fields(kind):
-        for what, value in VALUES.items():
+    for path in spec_field_paths(kind):
+        for what, value in EDGE_CASE_VALUES.items():
             life.reach()
             before = stored(life, model)
             name = life.of(model).name
-            refusal = attempt(cluster, model, name, patched(path, value))
+            refusal = attempt(cluster, model, name, patch_for_field(path, value))
             if refusal is not None:
                 refused += 1
                 assert refusal.status in {400, 422}, (path, what, refusal)
@@ -108,14 +108,14 @@ def test_a_spoilt_field_is_refused_by_name_or_does_no_harm(cluster, kind, phase)
             if stored(life, model) == before:
                 continue
             taken += 1
-            passes = sum(cluster.operator.passes.values())
+            passes = sum(cluster.operator.reconcile_counts.values())
             cluster.run(30)
-            assert sum(cluster.operator.passes.values()) - passes < MOST_PASSES, (path, what)
+            assert sum(cluster.operator.reconcile_counts.values()) - passes < MOST_PASSES, (path, what)
             if model is not NodeClaim:
                 life.put_back(model)
     assert refused
     assert taken or model is NodeClaim
     life.rest()
     last = cluster.ready()
-    cluster.unclaim(last)
+    cluster.delete_claim(last)
     life.rest()

@@ -35,14 +35,14 @@ def test_a_slot_that_puts_on_what_its_pool_waits_for_is_not_booted_before_it_is_
     cluster.group("waiting", nodeReadinessTaints=[STARTING])
     cluster.machine(group="waiting")
     declare(cluster, Node, "m", nodeTaints=[STARTING])
-    claim = cluster.claim_by_hand("early", group="waiting")
+    claim = cluster.create_manual_claim("early", group="waiting")
     cluster.run(60)
     said = cluster.condition(cluster.slot(), "InvalidSlot")
     assert (said.status, said.reason) == ("True", "TaintStays")
     assert 'spec.nodeTaints[0]: "example.com/starting:NoSchedule" is in nodeReadinessTaints' in said.message
     assert (cluster.reason(claim), cluster.commands(), cluster.jobs()) == ("InvalidSlot", [], [])
     declare(cluster, Node, "m", nodeTaints=[])
-    again = cluster.claim_by_hand("again", group="waiting")
+    again = cluster.create_manual_claim("again", group="waiting")
     cluster.until("ready", lambda: cluster.phase(again) == "ready")
     assert cluster.condition(cluster.slot(), "InvalidSlot") is None
 

@@ -4,19 +4,19 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.drivers import by_redfish
+from virtual.drivers import redfish_slot_spec
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
-from homelab_autoscaler.claim.standstill import Freeze
-from homelab_autoscaler.cli.doctor import examined
-from homelab_autoscaler.doctor.facts import Where, gather
-from homelab_autoscaler.doctor.finding import Check, Verdict
+from homelab_autoscaler.cli.commands.doctor import run_checks
+from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
 
 pytestmark = pytest.mark.faults
 
 # The virtual cluster has no webhook, and its time differs from this computer's.
-NOT_APPLICABLE = {Check.ADMISSION, Check.CLOCKS}
+NOT_APPLICABLE = {DoctorCheck.ADMISSION, DoctorCheck.CLOCKS}
 
 
 @pytest.fixture(autouse=True)
@@ -25,11 +25,11 @@ def pool_with_capacity(cluster):
 
 
 def problems(cluster):
-    findings = examined(gather(cluster.client, cluster.clock, Where(NAMESPACE)))
+    findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget(NAMESPACE)))
     return [
         f"{finding.about}: {finding.text}"
         for finding in findings
-        if finding.verdict is Verdict.FOUND and finding.check not in NOT_APPLICABLE
+        if finding.verdict is CheckOutcome.PROBLEM and finding.check not in NOT_APPLICABLE
     ]
 
 
@@ -45,13 +45,15 @@ def stays_healthy_until(cluster, phase):
 @pytest.mark.parametrize("kind", ["script", "driver", "suspend"])
 def test_doctor_passes_throughout_a_power_cycle(cluster, kind):
     cluster.group(deleteNodeObjects=kind != "suspend")
-    cluster.machine(boot_seconds=10, suspends=kind == "suspend", slot=by_redfish("m") if kind == "driver" else {})
+    cluster.machine(
+        boot_seconds=10, suspends=kind == "suspend", slot=redfish_slot_spec("m") if kind == "driver" else {}
+    )
     stays_healthy_until(cluster, "off")
     claim = cluster.claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "booting")
     stays_healthy_until(cluster, "ready")
     cluster.pod("web")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     stays_healthy_until(cluster, "draining")
     stays_healthy_until(cluster, "off")
     assert cluster.power() == "off"
@@ -71,8 +73,8 @@ def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
 def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
     cluster.machine(boot_seconds=10)
     now = cluster.time.now().replace(microsecond=0)
-    freeze = Freeze(now + timedelta(hours=1), now, "maintenance")
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.text()})
+    freeze = FreezeAnnotation(now + timedelta(hours=1), now, "maintenance")
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.serialize()})
     cluster.claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "pending")
     assert cluster.condition(cluster.slot(), "Waiting").status == "True"
@@ -82,7 +84,7 @@ def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
     cluster.machine(boot_seconds=10)
     cluster.script("on", "m", code=1, sends=0)
     claim = cluster.claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed" and not cluster.fresh(claim).committed, step=10)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed" and not cluster.refetch(claim).committed, step=10)
     assert any("node.infra/m: JobFailed" in problem for problem in problems(cluster))
     cluster.script("on", "m")
     cluster.ready()

@@ -6,8 +6,8 @@ On virtual time. The pool gives a drain 3 minutes. Its pod is kept by a budget, 
 from datetime import timedelta
 
 import pytest
-from virtual.rest import at_rest
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import Pod, VolumeAttachment
 from homelab_api.v2alpha1 import NodeClaim, Reason, SlotCondition
@@ -26,7 +26,7 @@ def busy(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("keep", {"app": "app"})
+    cluster.create_pdb("keep", {"app": "app"})
     return claim
 
 
@@ -34,7 +34,7 @@ def end(cluster, claim, seconds=None):
     """What the manager does when a window closes, or a kill switch is on."""
     limit = None if seconds is None else timedelta(seconds=seconds)
     factory = ClaimFactory(cluster.client, cluster.clock, cluster.settings)
-    assert factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
 
 
 def by_hand(cluster, claim, value):
@@ -48,7 +48,7 @@ def lasts(cluster):
 
 def ends_well(cluster, claim):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     last = cluster.slot().status.last_claim
     assert last.reason == "ScheduleEnded"
@@ -77,13 +77,13 @@ def test_without_waiting_the_node_is_closed_and_its_machine_goes_off_over_pods_a
     body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": body}, None)
     closed = []
-    Strike(cluster, makes_shutdown_job, does=lambda: closed.append(cluster.node().spec.unschedulable))
+    RequestHook(cluster, is_job_creation, action=lambda: closed.append(cluster.node().spec.unschedulable))
     end(cluster, busy, 0)
     assert lasts(cluster) <= 3
     assert closed == [True]
     asked = [write for write in cluster.writes() if write.resource == "pods" and write.name == "app"]
     assert [write.verb for write in asked if "manager" in write.user] == (["delete"] if force else [])
-    (said,) = [entry.message for entry in cluster.said if entry.reason == "DrainForced"]
+    (said,) = [entry.message for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "lab/app" in said
 
 
@@ -135,10 +135,10 @@ def test_the_second_read_before_the_power_command_goes_by_the_limit_of_the_claim
     """Past the pool's limit and within the claim's: a pod that comes between Job and release is waited for."""
     end(cluster, busy, 600)
     cluster.run(300)
-    strike = Strike(cluster, makes_shutdown_job, does=lambda: cluster.pod("late"))
+    strike = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
     cluster.client.delete(Pod, "app", "lab")
     lasts(cluster)
-    assert strike.struck
-    said = [entry.message for entry in cluster.said if entry.reason == "ScaleDownDeferred"]
+    assert strike.triggered
+    said = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
     assert any("lab/late" in message for message in said)
     ends_well(cluster, busy)

@@ -3,7 +3,7 @@
 from datetime import timedelta
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -61,8 +61,8 @@ def test_a_booting_claim_that_is_deleted_is_reversed_to_its_end_and_completed(cl
     cluster.client.delete(NodeClaim, claim.name, "lab")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "off", "it does not go before its machine"
-    cluster.until("free", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
     assert (last(cluster).phase, last(cluster).reason, last(cluster).reached_ready) == (
         "completed",
         "DeletedByHand",
@@ -78,7 +78,7 @@ def test_of_a_boot_that_is_reversed_the_startup_job_is_ended_before_the_shutdown
     claim = cluster.claim()
     cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
     since = cluster.plane.server.store.revision
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("told to stop", lambda: "off" in cluster.commands(), within=30)
     order = [
         (write.verb, write.name.rpartition("-startup")[0] != "")
@@ -99,8 +99,8 @@ def parked(cluster):
     cluster.machine(boot_seconds=10)
     claim = cluster.ready()
     cluster.script("off", "m", sends=0, code=1)
-    cluster.unclaim(claim)
-    cluster.until("parked", lambda: cluster.condition(cluster.fresh(claim), "NeedsHuman"), step=10)
+    cluster.delete_claim(claim)
+    cluster.until("parked", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=10)
     return claim
 
 
@@ -114,12 +114,12 @@ def test_a_slot_that_was_given_up_is_given_up_once(cluster):
     assert last(cluster).reason == "Abandoned"
     cluster.until("consumed", lambda: names.ANNOTATION_ABANDON not in cluster.slot().metadata.annotations, within=60)
     cluster.scripts.scripts.clear()
-    cluster.until("off, since nobody wants it", lambda: at_rest(cluster))
+    cluster.until("off, since nobody wants it", lambda: is_off_and_idle(cluster))
     again = cluster.ready()
-    cluster.behave("m", power_off="lie")
-    cluster.unclaim(again)
+    cluster.set_behaviour("m", power_off="lie")
+    cluster.delete_claim(again)
     cluster.run(120)
-    assert cluster.fresh(again).committed, "this one waits for its machine like any other"
+    assert cluster.refetch(again).committed, "this one waits for its machine like any other"
     assert cluster.power() == "up"
 
 
@@ -141,11 +141,11 @@ def test_a_finalizer_stays_while_a_job_of_its_claim_runs(cluster):
     cluster.machine(boot_seconds=10)
     claim = cluster.ready()
     cluster.script("off", "m", hangs=True, sends=0)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("it runs", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
     annotate(cluster, claim, abandon=claim.uid)
     cluster.run(120)
-    found = cluster.fresh(claim)
+    found = cluster.refetch(claim)
     assert (found.phase, found.status.reason) == ("completed", "Abandoned")
     assert found.committed
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
@@ -161,7 +161,7 @@ def unproven(cluster):
     claim = cluster.claim()
     cluster.script("off", "m", sends=0, code=1)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=5)
-    cluster.until("let go", lambda: not cluster.fresh(claim).committed, step=10)
+    cluster.until("let go", lambda: not cluster.refetch(claim).committed, step=10)
     return claim
 
 
@@ -169,7 +169,7 @@ def unproven(cluster):
 @pytest.mark.requirement("CLAIM-104")
 def test_three_failed_shutdowns_of_a_machine_that_seems_off_end_in_a_doubt_that_the_slot_tells(cluster):
     claim = unproven(cluster)
-    found = cluster.fresh(claim)
+    found = cluster.refetch(claim)
     assert (found.status.reason, found.status.shutdown_attempts) == ("ReadinessGateTimeout", 3)
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN).reason == "ShutdownUnproven"
     assert cluster.power() == "up"
@@ -187,7 +187,7 @@ def test_a_withdrawn_claim_in_doubt_ends_for_its_reason_and_says_so_itself(clust
     cluster.plane.server.writes.subscribe(
         lambda write: write.name == claim.name and write.subresource == "status" and seen.append(write.after["status"])
     )
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
     assert last(cluster).reason == "NodeDeleted"
     end = {entry["type"]: (entry["status"], entry["reason"]) for entry in seen[-1]["conditions"]}
@@ -204,7 +204,7 @@ def test_a_doubt_ends_when_the_machine_is_seen_or_switched_off_or_given_up(clust
     unproven(cluster)
     match how:
         case "seen on":
-            cluster.behave("m", join_refused=False)
+            cluster.set_behaviour("m", join_refused=False)
             told = "ObservedOn"
         case "a shutdown that works":
             cluster.scripts.scripts.clear()
@@ -230,12 +230,12 @@ def test_a_superseded_boot_leaves_its_machine_and_its_debt_to_the_newer_claim(cl
     old = cluster.claim()
     cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
     cluster.run(2)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.reason(old) == "Superseded")
-    cluster.until("committed", lambda: cluster.fresh(new).committed, within=900)
-    assert cluster.fresh(old).committed or cluster.fresh(new).status.inherited_debt
-    cluster.until("let go", lambda: not cluster.fresh(old).committed, within=120)
-    assert cluster.fresh(new).status.inherited_debt
+    cluster.until("committed", lambda: cluster.refetch(new).committed, within=900)
+    assert cluster.refetch(old).committed or cluster.refetch(new).status.inherited_debt
+    cluster.until("let go", lambda: not cluster.refetch(old).committed, within=120)
+    assert cluster.refetch(new).status.inherited_debt
     assert "ClaimSuperseded" in cluster.reasons(old.name)
     cluster.run(1800)
     assert cluster.phase(old) == "failed", "it never comes back"
@@ -257,7 +257,7 @@ def test_a_slots_claim_ends_with_it(cluster):
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
     assert reasons[-1] == "SlotDeleted"
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.requirement("CLAIM-164")
@@ -291,7 +291,7 @@ def test_a_slots_finalizer_is_there_from_its_first_boot_and_keeps_it_while_its_m
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
     if held:
         cluster.run(900)
-        assert commands_of_jobs(cluster) == ["on"], "its owner has the machine: no Job"
+        assert job_commands(cluster) == ["on"], "its owner has the machine: no Job"
         assert cluster.power() == "up"
         assert cluster.get(NodeReclaim, "m") is None
         assert not cluster.node().spec.unschedulable
@@ -307,13 +307,13 @@ def test_a_group_that_is_deleted_stays_readable_until_no_machine_needs_its_rules
     assert names.FINALIZER_GROUP in cluster.get(Group, "pool").metadata.finalizers
     cluster.client.delete(Group, "pool", "lab")
     cluster.run(600)
-    assert cluster.get(Group, "pool").marked
+    assert cluster.get(Group, "pool").deleting
     assert cluster.phase(claim) == "ready", "its machine goes on serving"
     assert not cluster.increase()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off by the group's rules", lambda: cluster.phase(claim) == "gone")
     cluster.until("gone", lambda: cluster.get(Group, "pool") is None, within=60)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -325,13 +325,13 @@ def test_a_claim_that_the_owner_ended_lets_go_when_the_owner_gives_the_machine_b
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.until("ended", lambda: cluster.phase(claim) == "failed")
     cluster.run(600)
-    assert (cluster.reason(claim), cluster.fresh(claim).committed) == ("EmergencyReclaim", True)
-    cluster.in_loop(cluster.at("m").cut_power)
+    assert (cluster.reason(claim), cluster.refetch(claim).committed) == ("EmergencyReclaim", True)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.client.delete(CoreNode, "node-m")
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("let go", lambda: not cluster.fresh(claim).committed, within=60)
+    cluster.until("let go", lambda: not cluster.refetch(claim).committed, within=60)
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "nobody saw it going off"
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
@@ -347,10 +347,10 @@ def test_a_machine_that_its_owner_gives_back_stays_on_for_the_time_that_was_prom
     annotate(cluster, cluster.slot(), **{"return-until": until.isoformat()})
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.run(595)
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
     assert cluster.node().spec.unschedulable, "it is no place for work before somebody claims it"
-    cluster.until("off, since nobody claimed it", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off, since nobody claimed it", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 # --- kept and collected ---------------------------------------------------------------------------------------------
@@ -363,8 +363,8 @@ def test_an_ended_claim_is_kept_for_its_time_and_then_collected(cluster, ttl):
     cluster.machine(join_refused=True)
     claim = cluster.claim(ttl_seconds_after_finished=ttl)
     cluster.until("ended", lambda: cluster.phase(claim) == "failed", step=5)
-    cluster.until("free", lambda: at_rest(cluster))
-    ended = cluster.fresh(claim).status.finished_at
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    ended = cluster.refetch(claim).status.finished_at
     until = ended + timedelta(seconds=ttl or 3600)
     if cluster.clock.now() < until:
         cluster.run((until - cluster.clock.now()).total_seconds() - 1)
@@ -383,10 +383,10 @@ def test_no_claim_is_collected_before_two_minutes_have_passed(cluster):
     cluster.run(1)
     first = cluster.claim()
     cluster.run(2)
-    cluster.claim_by_hand("newer")
+    cluster.create_manual_claim("newer")
     cluster.until("ended", lambda: cluster.phase(first) == "failed", step=0.5)
-    cluster.until("let go", lambda: not cluster.fresh(first).committed)
-    ended = cluster.fresh(first).status.finished_at
+    cluster.until("let go", lambda: not cluster.refetch(first).committed)
+    ended = cluster.refetch(first).status.finished_at
     cluster.run((ended - cluster.clock.now()).total_seconds() + 119)
     assert cluster.phase(first) == "failed"
     cluster.run(3)
@@ -399,7 +399,7 @@ def test_a_claim_that_ends_while_another_one_lives_is_no_news_of_the_slot(cluste
     cluster.machine()
     old = cluster.ready(ttl_seconds_after_finished=120)
     cluster.run(2)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.phase(old) == "failed")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     cluster.run(600)
@@ -415,13 +415,13 @@ def test_ends_that_nobody_digested_are_digested_in_their_order_before_the_next_n
     cluster.kill()
     for number in range(1, 4):
         ended = cluster.clock.now() + timedelta(seconds=number - 60)
-        body = cluster.claim_by_hand(f"ended-{number}")
+        body = cluster.create_manual_claim(f"ended-{number}")
         stamp = ended.isoformat().replace("+00:00", "Z")
         status = {"phase": "failed", "reason": "StartupJobFailed", "attempt": number, "finishedAt": stamp}
         cluster.client.patch(NodeClaim, body.name, "lab", MergePatch({"status": status}), subresource="status")
-    claim = cluster.claim_by_hand("a-next", call="IncreaseSize")
+    claim = cluster.create_manual_claim("a-next", call="IncreaseSize")
     cluster.start()
-    cluster.until("counted", lambda: cluster.fresh(claim).status.attempt)
-    assert cluster.fresh(claim).status.attempt == 4
+    cluster.until("counted", lambda: cluster.refetch(claim).status.attempt)
+    assert cluster.refetch(claim).status.attempt == 4
     assert cluster.reason(claim) == "AttemptLimitExceeded"
     assert cluster.jobs() == []

@@ -1,14 +1,14 @@
 """The energy record against what the machine really did, with managers that die and are away. On virtual time."""
 
 import pytest
-from virtual.rest import at_rest
-from virtual.strikes import Strike
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.facts.energy import Period, of_claim, of_slot
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.runtime import TransportError
+from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_energy
 
 pytestmark = pytest.mark.faults
 
@@ -18,12 +18,12 @@ PLUGGED = {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"startup":
 
 
 def energy(cluster):
-    return of_slot(cluster.slot(), cluster.get(Group, "pool"), cluster.time.now())
+    return slot_energy(cluster.slot(), cluster.get(Group, "pool"), cluster.time.now())
 
 
 def seconds(cluster):
     """On, saved and unknown."""
-    used = energy(cluster).periods[Period.MONTH]
+    used = energy(cluster).periods[EnergyPeriod.MONTH]
     return round(used.on_hours * 3600), round(used.saved_kwh * 3.6e6 / 96), round(used.unknown_hours * 3600)
 
 
@@ -47,10 +47,10 @@ def session(cluster, each_step=lambda: None):
     """A claim from its beginning to its end; the seconds from the release of its Job until the slot was off."""
     claim = cluster.claim()
     cluster.until("ready", lambda: each_step() or cluster.phase(claim) == "ready", step=2)
-    released = cluster.fresh(claim).status.power_requested_at
+    released = cluster.refetch(claim).status.power_requested_at
     cluster.run(200)
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: each_step() or at_rest(cluster), step=2)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: each_step() or is_off_and_idle(cluster), step=2)
     return (cluster.slot().status.last_transition_time - released).total_seconds()
 
 
@@ -75,7 +75,7 @@ def test_a_session_is_counted_in_writes_that_are_made_anyway_and_no_counter_fall
     truth = session(cluster, lambda: seen.append({**scrape(cluster), "kwh_total": energy(cluster).kwh_total}))
     on, saved, unknown = seconds(cluster)
     assert (on, on + saved, unknown) == pytest.approx((truth, cluster.seconds, 0), abs=1)
-    joules, used = measured or on * 100, energy(cluster).periods[Period.MONTH]
+    joules, used = measured or on * 100, energy(cluster).periods[EnergyPeriod.MONTH]
     assert used.kwh * 3.6e6 == pytest.approx(joules + saved * 4)
     assert (used.source, used.cost) == ("mixed" if measured else "declared", pytest.approx(used.kwh * 0.36))
     kept = cluster.slot().status.last_claim.energy
@@ -116,7 +116,7 @@ def test_a_fault_at_any_write_of_energy_counts_nothing_twice_and_loses_no_readin
     revived = set()
 
     def revive():
-        if strike.struck and "kills" in fault and strike not in revived:
+        if strike.triggered and "kills" in fault and strike not in revived:
             revived.add(strike)
             cluster.restart()
 
@@ -124,14 +124,16 @@ def test_a_fault_at_any_write_of_energy_counts_nothing_twice_and_loses_no_readin
     for number in range(5):  # booting, the first reading, off, the claim's end, its digest
         meter(cluster, number * 10, number * 10 + 1)
         due = iter([False] * number + [True])
-        strike = Strike(cluster, lambda _method, _target, body, due=due: b'"energy"' in body and next(due), **fault)
+        strike = RequestHook(
+            cluster, lambda _method, _target, body, due=due: b'"energy"' in body and next(due), **fault
+        )
         truth += session(cluster, revive)
-        assert strike.struck
+        assert strike.triggered
         assert cluster.slot().status.last_claim.energy.joules == 3600
     on, saved, _ = seconds(cluster)
     assert on == pytest.approx(truth, abs=5)
     assert on + saved == pytest.approx(cluster.seconds, abs=1)
-    assert energy(cluster).periods[Period.MONTH].kwh * 3.6e6 == pytest.approx(5 * 3600 + saved * 4)
+    assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * 3.6e6 == pytest.approx(5 * 3600 + saved * 4)
 
 
 def test_the_time_without_a_manager_is_unknown_also_after_a_further_restart(cluster):
@@ -156,11 +158,11 @@ def _held(cluster):
 
 
 def _never_joins(cluster):
-    cluster.behave("m", join_refused=True)
+    cluster.set_behaviour("m", join_refused=True)
     cluster.script("off", "m", sends=0, code=1)
     claim = cluster.claim()
     cluster.run(30)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     return claim
 
 
@@ -194,7 +196,7 @@ def test_a_running_machine_counts_from_its_first_sight(cluster):
     cluster.client.create_json(Node, cluster.slot_body("m", **WATTS), "lab")
     cluster.run(300)
     assert seconds(cluster) == pytest.approx((300, 0, 0), abs=2)
-    so_far = of_claim(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
+    so_far = claim_figures(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
     assert (so_far.kwh * 3.6e6, so_far.cost) == (pytest.approx(30_000, rel=0.02), None)
 
 
@@ -210,7 +212,7 @@ def test_operator_downtime_is_recorded_from_two_minutes_of_the_life_of_a_pool(cl
     cluster.start(vacant_since=left)
     cluster.run(1)
     absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
-    assert [(entry.until - entry.start).total_seconds() for entry in absences] == [away] * recorded
+    assert [(entry.retry_at - entry.start).total_seconds() for entry in absences] == [away] * recorded
 
 
 @pytest.mark.parametrize("story", [_held, _abandoned])
@@ -226,6 +228,6 @@ def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
     cluster.machine(slot=PLUGGED, boot_seconds=2)
     for first in (500, 600):
         meter(cluster, first, first + 1)
-        cluster.unclaim(cluster.ready())
-        cluster.until("off", lambda: at_rest(cluster), step=2)
+        cluster.delete_claim(cluster.ready())
+        cluster.until("off", lambda: is_off_and_idle(cluster), step=2)
         assert cluster.slot().status.last_claim.energy.joules == 3600

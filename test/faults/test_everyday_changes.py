@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -25,26 +25,28 @@ def test_a_machine_is_spared_exactly_while_the_manager_runs_on_it(cluster):
     cluster.run(30)
     move_manager(cluster, "node-m")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(600)
     assert "runs this manager" in cluster.condition(cluster.slot(), "Protected").message
     assert cluster.commands() == ["on"]
     move_manager(cluster, "host")
-    cluster.until("rest", lambda: at_rest(cluster), step=5)
+    cluster.until("rest", lambda: is_off_and_idle(cluster), step=5)
 
 
 @pytest.mark.slow
 def test_a_manager_under_another_lease_ends_what_the_one_before_began(cluster):
     claim = cluster.ready(cluster.machine())
     cluster.pod("slow")
-    cluster.budget("slow", {"app": "slow"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("slow", {"app": "slow"})
+    cluster.delete_claim(claim)
     booting = cluster.claim(cluster.machine("next"))
     cluster.run(30)
     cluster.restart().leadership.lease_uid = "of-another-namespace"
     cluster.run(30)
     assert cluster.condition(cluster.slot(), "Locked")
-    cluster.until("both are over", lambda: at_rest(cluster) and cluster.phase(booting) == "ready", within=600, step=5)
+    cluster.until(
+        "both are over", lambda: is_off_and_idle(cluster) and cluster.phase(booting) == "ready", within=600, step=5
+    )
     assert (cluster.commands(), cluster.commands("next")) == (["on", "off"], ["on"])
 
 
@@ -55,7 +57,7 @@ def declare_next_door(cluster, *machines, **pool):
         body = cluster.slot_body(name)
         body["metadata"]["namespace"] = "attic"
         cluster.client.create_json(Node, body, "attic")
-    return cluster.beside("attic")
+    return cluster.start_second_operator("attic")
 
 
 @pytest.mark.slow
@@ -73,8 +75,8 @@ def test_a_second_installation_serves_its_own_machines_and_leaves_one_of_the_fir
     assert not cluster.node().spec.unschedulable
     assert 'in namespace "lab"' in cluster.condition(cluster.get(Node, "m", "attic"), "InvalidSlot").message
 
-    cluster.unclaim(claim)
-    cluster.until("rest", lambda: at_rest(cluster), step=5)
+    cluster.delete_claim(claim)
+    cluster.until("rest", lambda: is_off_and_idle(cluster), step=5)
     assert (cluster.commands(), other.bugs) == (["on", "off"], [])
 
 
@@ -113,9 +115,9 @@ def follow_the_name(cluster):
 
 @pytest.mark.slow
 def test_a_machine_that_boots_under_a_new_name_is_switched_off_and_serves_once_its_slot_has_that_name(cluster):
-    cluster.rename(cluster.machine(), "node-new")
+    cluster.rename_node(cluster.machine(), "node-new")
     claim = cluster.claim()
-    cluster.until("off", lambda: cluster.phase(claim) == "failed" and at_rest(cluster), step=10)
+    cluster.until("off", lambda: cluster.phase(claim) == "failed" and is_off_and_idle(cluster), step=10)
     follow_the_name(cluster)
     cluster.ready()
     assert cluster.commands() == ["on", "off", "on"]
@@ -125,8 +127,8 @@ def test_a_machine_that_boots_under_a_new_name_is_switched_off_and_serves_once_i
 @pytest.mark.parametrize("wanted", [False, True])
 def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told(cluster, wanted):
     claim = cluster.ready(cluster.machine(says=SAYS))
-    cluster.rename("m", "node-new")
-    cluster.in_loop(cluster.at("m").reboot)
+    cluster.rename_node("m", "node-new")
+    cluster.call_in_loop(cluster.at("m").reboot)
     cluster.until("told", lambda: "NeedsHuman" in cluster.reasons("m"), within=120)
     cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", step=10)
     cluster.run(60)
@@ -136,13 +138,13 @@ def test_a_machine_that_is_renamed_while_it_serves_is_found_and_a_person_is_told
         in_vain = cluster.claim()
         cluster.until("it has waited", lambda: cluster.phase(in_vain) == "failed", step=20)
         cluster.run(60)
-        assert commands_of_jobs(cluster) == ["on"]
+        assert job_commands(cluster) == ["on"]
 
     follow_the_name(cluster)
     if wanted:
         cluster.ready(call=Call.MANUAL)
     cluster.run(200)
-    assert commands_of_jobs(cluster) == (["on"] if wanted else ["on", "off"])
+    assert job_commands(cluster) == (["on"] if wanted else ["on", "off"])
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
 
 
@@ -157,10 +159,10 @@ def test_one_node_outside_the_pools_runs_every_job_from_all_off_to_all_off(clust
     claims = [cluster.ready(name) for name in machines]
     ran_on = {pod.spec.node_name for pod in cluster.pods()}
     for claim in claims:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.run(10)
     assert ran_on == {pod.spec.node_name for pod in cluster.pods()} == {"host"}
-    cluster.until("rest", lambda: all(at_rest(cluster, name) for name in machines), step=5)
+    cluster.until("rest", lambda: all(is_off_and_idle(cluster, name) for name in machines), step=5)
     assert [node.name for node in cluster.client.list(CoreNode).items] == ["host"]
     if named_by_mistake:
         slot = cluster.slot("last")
@@ -178,11 +180,11 @@ def cordon(cluster, closed):
 def test_without_that_node_nothing_is_switched_and_with_it_what_was_due_is_made_up_for(cluster):
     leaving = cluster.ready(cluster.machine())
     cordon(cluster, True)
-    cluster.unclaim(leaving)
+    cluster.delete_claim(leaving)
     coming = cluster.claim(cluster.machine("dark"))
     cluster.run(1800)
     assert (cluster.commands(), cluster.commands("dark"), cluster.phase(coming)) == (["on"], [], "failed")
     assert cluster.condition(cluster.slot(), "NeedsHuman")
     cordon(cluster, False)
     cluster.ready("dark")
-    cluster.until("rest", lambda: at_rest(cluster), within=2100, step=10)
+    cluster.until("rest", lambda: is_off_and_idle(cluster), within=2100, step=10)

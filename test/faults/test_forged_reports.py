@@ -5,7 +5,7 @@ Jobs. Whoever has that right can cost a request its boot, and nobody a machine i
 """
 
 import pytest
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -38,7 +38,7 @@ FORGED = [
 
 def brought(cluster, phase):
     cluster.machine(boot_seconds=45)
-    claim = cluster.claim_by_hand("c")
+    claim = cluster.create_manual_claim("c")
     cluster.until("booting", lambda: cluster.power() == "booting")
     if phase == "ready":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -55,11 +55,11 @@ def test_a_forged_status_of_a_claim_leaves_no_machine_on_and_powers_no_other(clu
     cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.run(120)
     assert cluster.commands().count("on") == 1
-    found = cluster.fresh(claim)
-    if found is not None and not found.marked:
+    found = cluster.refetch(claim)
+    if found is not None and not found.deleting:
         cluster.client.delete(NodeClaim, "c", "lab")
-    cluster.until("free", lambda: at_rest(cluster, by_us=False), within=3 * 3600, step=30)
-    again = cluster.claim_by_hand("again")
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=3 * 3600, step=30)
+    again = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(again) == "ready", step=5)
 
 
@@ -90,8 +90,8 @@ def test_a_forged_report_of_a_slot_changes_no_power_command(cluster, phase, forg
     claim = brought(cluster, phase)
     cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -100,7 +100,7 @@ def test_what_a_node_says_of_itself_is_cut_and_made_readable_and_fails_no_write(
     cluster.machine(boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None)
     claim = cluster.claim()
     cluster.until("it registers", lambda: cluster.node() is not None)
-    cluster.behave("m", kubelet_hung=True)
+    cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("silent", lambda: cluster.node().condition("Ready").status == "Unknown")
     hostile = {"type": "Ready", "status": "Unknown", "reason": "\x1b[2J\n" + "A" * 100_000}
     cluster.client.patch(
@@ -108,7 +108,7 @@ def test_what_a_node_says_of_itself_is_cut_and_made_readable_and_fails_no_write(
     )
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=cluster.settings.gate_timeout + 30)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    found = cluster.fresh(claim).status
+    found = cluster.refetch(claim).status
     for text in (found.message, *(entry.message for entry in found.conditions)):
         assert text.isprintable()
         assert len(text) < 2000
@@ -135,9 +135,9 @@ def test_nonsense_in_the_annotations_of_a_slot_holds_nothing_up(cluster, text):
     annotate(cluster, nonsense)
     claim = cluster.ready()
     annotate(cluster, nonsense)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     # What cannot be read as the end of somebody's grace counts as a whole one.
-    cluster.until("free", lambda: at_rest(cluster), within=1200)
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
 
 

@@ -4,20 +4,20 @@ from contextlib import nullcontext
 from datetime import timedelta
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
-from virtual.strikes import Strike
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim
-from homelab_autoscaler.claim.standstill import Freeze
-from homelab_autoscaler.cli import freeze as cli_freeze
-from homelab_autoscaler.cli import thaw as cli_thaw
-from homelab_autoscaler.cli.failure import CommandError
-from homelab_autoscaler.provider.failure import CallError
-from homelab_autoscaler.provider.pool import NodeRef
+from homelab_autoscaler.cli.commands import freeze as cli_freeze
+from homelab_autoscaler.cli.commands import freeze as cli_thaw
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
 
 pytestmark = pytest.mark.faults
 
@@ -30,13 +30,13 @@ def write(cluster, value):
 
 def freeze(cluster, seconds, reason="new breaker", since=None):
     now = cluster.time.now().replace(microsecond=0)
-    write(cluster, Freeze(now + timedelta(seconds=seconds), since or now, reason).text())
+    write(cluster, FreezeAnnotation(now + timedelta(seconds=seconds), since or now, reason).serialize())
 
 
 def thaw(cluster):
     """As `homelab-autoscaler thaw` does."""
-    known = Freeze.read(cluster.get(Group, "pool"))
-    write(cluster, Freeze(cluster.time.now().replace(microsecond=0), known.since, known.reason).text())
+    known = FreezeAnnotation.read(cluster.get(Group, "pool"))
+    write(cluster, FreezeAnnotation(cluster.time.now().replace(microsecond=0), known.since, known.reason).serialize())
 
 
 def frozen(cluster):
@@ -50,7 +50,7 @@ def waits(cluster, obj):
 
 def left(cluster, claim):
     """Seconds until the claim's deadline."""
-    return (cluster.fresh(claim).spec.deadline_at - cluster.time.now()).total_seconds()
+    return (cluster.refetch(claim).spec.deadline_at - cluster.time.now()).total_seconds()
 
 
 def marks(cluster):
@@ -77,14 +77,14 @@ def test_a_claim_in_a_frozen_pool_waits_without_losing_time_and_its_machine_come
         cluster.restart()
     cluster.run(1190)
     assert cluster.phase(claim) == "pending"
-    assert waits(cluster, cluster.fresh(claim))
+    assert waits(cluster, cluster.refetch(claim))
     assert waits(cluster, cluster.slot())
     assert cluster.jobs() == []
     cluster.until("the end of the freeze", lambda: frozen(cluster) is None, within=30)
     assert left(cluster, claim) == pytest.approx(window, abs=12)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
-    assert cluster.fresh(claim).status.attempt == 1
-    assert commands_of_jobs(cluster) == ["on"]
+    assert cluster.refetch(claim).status.attempt == 1
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.requirement("FREEZE-11")
@@ -130,7 +130,7 @@ def test_an_early_end_gives_a_claim_back_what_was_left_of_its_time(cluster, end)
 @pytest.mark.requirement("FREEZE-5")
 def test_a_freeze_that_came_and_went_while_no_manager_ran_costs_no_claim_its_time(cluster):
     cluster.machine()
-    cluster.operator.held.add(NodeClaim)
+    cluster.operator.paused_kinds.add(NodeClaim)
     claim = cluster.claim()
     cluster.kill()
     freeze(cluster, 1800)
@@ -164,8 +164,8 @@ def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluste
     claim = cluster.ready()
     for number in range(3):
         cluster.pod(f"app{number}", labels={"app": "web"})
-    cluster.budget("web", {"app": "web"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("web", {"app": "web"})
+    cluster.delete_claim(claim)
     cluster.run(200)
     before = marks(cluster)
     assert before == (True, [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], 3)
@@ -173,12 +173,12 @@ def test_a_drain_stops_where_it_is_and_has_its_whole_time_when_it_goes_on(cluste
     cluster.run(890)
     assert marks(cluster) == before
     assert waits(cluster, cluster.slot())
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
     cluster.run(10 + 290)
     assert cluster.power() == "up", "the pods have the whole limit again"
     assert len(workloads(cluster)) == 3
-    cluster.until("off", lambda: at_rest(cluster), within=900)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.requirement("FREEZE-2")
@@ -188,11 +188,11 @@ def test_nothing_is_cordoned_while_a_pool_is_frozen_whoever_withdraws_a_claim(cl
     cluster.pod("app")
     freeze(cluster, 3600)
     cluster.run(1)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(900)
     assert marks(cluster) == (False, [], 1)
     thaw(cluster)
-    cluster.until("off", lambda: at_rest(cluster), within=900)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
 
 
 def makes_job(method, target, body):
@@ -208,35 +208,35 @@ def makes_job(method, target, body):
 def test_a_job_that_a_freeze_overtakes_waits_suspended_and_runs_after_it(cluster, kind, kills):
     cluster.machine()
     claim = cluster.claim() if kind == "startup" else cluster.ready()
-    strike = Strike(cluster, makes_job, does=lambda: freeze(cluster, 1200), kills=kills)
+    strike = RequestHook(cluster, makes_job, action=lambda: freeze(cluster, 1200), kills=kills)
     if kind == "shutdown":
-        cluster.unclaim(claim)
-    cluster.until("the freeze", lambda: strike.struck, within=60)
+        cluster.delete_claim(claim)
+    cluster.until("the freeze", lambda: strike.triggered, within=60)
     if kills:
         cluster.restart()
     cluster.run(1100)
     [job] = [job for job in cluster.jobs() if not job.finished]
     assert job.suspended
-    before = commands_of_jobs(cluster)
+    before = job_commands(cluster)
     assert before == ([] if kind == "startup" else ["on"])
     cluster.run(200)
     if kind == "startup":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-        assert cluster.fresh(claim).status.attempt == 1
+        assert cluster.refetch(claim).status.attempt == 1
     else:
-        cluster.until("off", lambda: at_rest(cluster), within=600)
-    assert commands_of_jobs(cluster) == [*before, "on" if kind == "startup" else "off"]
+        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == [*before, "on" if kind == "startup" else "off"]
 
 
 @pytest.mark.requirement("FREEZE-8")
 def test_a_claim_whose_job_waits_in_a_frozen_pool_can_be_withdrawn(cluster):
     cluster.machine()
     claim = cluster.claim()
-    Strike(cluster, makes_job, does=lambda: freeze(cluster, 36000))
+    RequestHook(cluster, makes_job, action=lambda: freeze(cluster, 36000))
     cluster.run(100)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("it ended", lambda: cluster.phase(claim) in {"completed", "gone"}, within=300)
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     assert cluster.client.list(Job, "lab").items == []
 
 
@@ -254,7 +254,7 @@ def test_an_owner_gets_their_machine_back_out_of_a_frozen_pool(cluster):
     assert workloads(cluster) == []
     assert cluster.reason(claim) == "EmergencyReclaim"
     assert cluster.power() == "up"
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
@@ -264,7 +264,7 @@ def test_machines_that_a_new_router_cut_off_are_not_given_up(cluster):
     claim = cluster.ready()
     freeze(cluster, 3600, "new router")
     cluster.run(5)
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(1500)
     assert cluster.phase(claim) == "ready"
     write(cluster, None)
@@ -316,7 +316,7 @@ def test_the_autoscaler_finds_a_frozen_pool_neither_larger_nor_smaller(cluster):
     with pytest.raises(CallError, match="m stays: pool pool is frozen until"):
         scaler.delete("pool", [NodeRef(node.name, node.spec.provider_id)])
     assert cluster.phase(claim) == "ready"
-    assert not cluster.fresh(claim).marked
+    assert not cluster.refetch(claim).deleting
     cluster.run(600)
     pool, _ = cluster.provider()
     assert (pool.view("pool").min_size, pool.view("pool").max_size) == (0, 2)
@@ -341,9 +341,9 @@ def test_the_commands_freeze_pools_and_let_them_go_on(cluster, monkeypatch, caps
     assert f"still running: Job {claim.name}-startup" in warned
     cluster.run(5)
     assert "new breaker" in frozen(cluster).message
-    begun = Freeze.read(cluster.get(Group, "pool")).since
+    begun = FreezeAnnotation.read(cluster.get(Group, "pool")).since
     cli_freeze.freeze("pool", until="2h")
-    assert Freeze.read(cluster.get(Group, "pool")).since == begun, "a longer one is the same one"
+    assert FreezeAnnotation.read(cluster.get(Group, "pool")).since == begun, "a longer one is the same one"
     cluster.run(5)
     capsys.readouterr()
     cli_thaw.thaw("pool")

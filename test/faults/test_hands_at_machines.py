@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Node
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.faults
 
 
 def press(cluster, machine="m"):
-    cluster.in_loop(lambda: cluster.at(machine).press_button() and None)
+    cluster.call_in_loop(lambda: cluster.at(machine).press_button() and None)
 
 
 @pytest.mark.slow
@@ -21,12 +21,12 @@ def press(cluster, machine="m"):
 def test_a_machine_that_nobody_wants_is_switched_off_once_whoever_switched_it_on(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     press(cluster)
     cluster.until("on", lambda: cluster.power() == "up")
-    cluster.until("off again", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off", "off"]
+    cluster.until("off again", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off", "off"]
 
 
 @pytest.mark.slow
@@ -46,7 +46,7 @@ def test_a_machine_switched_on_by_hand_while_its_boot_is_held_up_needs_no_comman
     cluster.run(10)
     press(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     assert cluster.reason(claim) == "MachineAdopted"
 
 
@@ -58,7 +58,7 @@ def test_a_hand_that_is_faster_than_the_startup_job_changes_nothing(cluster):
     press(cluster)
     press(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
@@ -68,11 +68,11 @@ def test_a_machine_switched_off_by_hand_while_it_boots_fails_its_claim_and_frees
     claim = cluster.claim()
     cluster.until("on", lambda: cluster.power() == "booting")
     cluster.run(20)
-    cluster.in_loop(lambda: cluster.at("m").cut_power())
+    cluster.call_in_loop(lambda: cluster.at("m").cut_power())
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    cluster.until("free", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"], "whether it is on is not known: its boot is reversed"
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"], "whether it is on is not known: its boot is reversed"
 
 
 @pytest.mark.slow
@@ -85,8 +85,8 @@ def test_a_ready_machine_switched_off_by_hand_ends_its_claim_after_one_boot_wind
     gone = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     assert gone > cluster.settings.boot_window()
-    cluster.until("free", lambda: at_rest(cluster, by_us=False))
-    assert commands_of_jobs(cluster) == ["on"]
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    assert job_commands(cluster) == ["on"]
     assert len(cluster.jobs()) <= jobs
     before = cluster.node()
     cluster.ready()
@@ -99,13 +99,13 @@ def test_a_machine_switched_off_by_hand_while_it_is_drained_is_off_in_the_end(cl
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("stays")
-    cluster.budget("never", {"app": "stays"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("never", {"app": "stays"})
+    cluster.delete_claim(claim)
     cluster.until("draining", lambda: cluster.slot().status.phase == "draining")
     press(cluster)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster, by_us=False))
-    assert commands_of_jobs(cluster) in (["on"], ["on", "off"])
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    assert job_commands(cluster) in (["on"], ["on", "off"])
 
 
 @pytest.mark.slow
@@ -123,7 +123,7 @@ def test_a_persons_cordon_on_a_ready_machine_changes_the_report_and_nothing_else
     cordon(cluster, unschedulable=None)
     cluster.until("usable", lambda: cluster.slot().status.phase == "ready")
     assert [job.uid for job in cluster.jobs() if job.uid not in jobs] == []
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 def cordon(cluster, *, unschedulable):
@@ -137,15 +137,17 @@ def cordon(cluster, *, unschedulable):
 def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(cluster, minutes):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", boot_seconds=minutes * 60)
+    cluster.set_behaviour("m", boot_seconds=minutes * 60)
     jobs = [job.uid for job in cluster.jobs()]
-    cluster.in_loop(lambda: cluster.at("m").reboot())
+    cluster.call_in_loop(lambda: cluster.at("m").reboot())
     cluster.run(minutes * 60 + 120)
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "ready"
     assert {job.uid for job in cluster.jobs()} <= set(jobs)
-    assert commands_of_jobs(cluster) == ["on"]
-    off = next((entry for entry in cluster.fresh(claim).status.conditions if entry.type == "MachineObservedOff"), None)
+    assert job_commands(cluster) == ["on"]
+    off = next(
+        (entry for entry in cluster.refetch(claim).status.conditions if entry.type == "MachineObservedOff"), None
+    )
     assert off is None or off.status == "False"
 
 
@@ -154,13 +156,13 @@ def test_a_reboot_within_the_grace_leaves_a_ready_claim_ready_and_starts_no_job(
 def test_a_reboot_longer_than_the_grace_ends_the_claim_once_and_the_machine_is_switched_off_when_it_comes_back(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", boot_seconds=15 * 60)
-    cluster.in_loop(lambda: cluster.at("m").reboot())
+    cluster.set_behaviour("m", boot_seconds=15 * 60)
+    cluster.call_in_loop(lambda: cluster.at("m").reboot())
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     cluster.until("it is back", lambda: cluster.power() == "up")
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
@@ -179,12 +181,12 @@ def test_after_a_power_cut_of_everything_machines_that_come_back_in_any_order_ar
     claims = {name: cluster.claim(name) for name in wanted}
     cluster.until("all ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
     used = cluster.ready("spare")
-    cluster.unclaim(used)
+    cluster.delete_claim(used)
     cluster.until("the spare is off", lambda: cluster.power("spare") == "off")
     late = cluster.claim("booting")
     cluster.until("it boots", lambda: cluster.power("booting") == "booting")
     for machine in [*wanted, "spare", "booting"]:
-        cluster.in_loop(lambda machine=machine: cluster.at(machine).cut_power())
+        cluster.call_in_loop(lambda machine=machine: cluster.at(machine).cut_power())
     cluster.kill()
     back = [*wanted, "spare", "booting"]
     chance.shuffle(back)
@@ -196,17 +198,17 @@ def test_after_a_power_cut_of_everything_machines_that_come_back_in_any_order_ar
         if cluster.power(machine) == "off":
             press(cluster, machine)
     cluster.until("all serve", lambda: all(serves(cluster, name) for name in wanted))
-    cluster.until("the spare is off", lambda: at_rest(cluster, "spare"))
+    cluster.until("the spare is off", lambda: is_off_and_idle(cluster, "spare"))
     for machine in wanted:
-        assert commands_of_jobs(cluster, machine) == ["on"]
+        assert job_commands(cluster, machine) == ["on"]
         assert cluster.phase(claims[machine]) == "ready"
     cluster.until("a verdict", lambda: cluster.phase(late) in {"ready", "failed", "gone"})
     if cluster.phase(late) == "ready":
-        assert commands_of_jobs(cluster, "booting") == ["on"]
+        assert job_commands(cluster, "booting") == ["on"]
     else:
-        cluster.until("reversed", lambda: at_rest(cluster, "booting"))
-        assert commands_of_jobs(cluster, "booting") in (["on", "off"], ["on", "off", "off"])
-    assert commands_of_jobs(cluster, "spare") == ["on", "off", "off"]
+        cluster.until("reversed", lambda: is_off_and_idle(cluster, "booting"))
+        assert job_commands(cluster, "booting") in (["on", "off"], ["on", "off", "off"])
+    assert job_commands(cluster, "spare") == ["on", "off", "off"]
 
 
 def serves(cluster, machine):
@@ -218,15 +220,15 @@ def serves(cluster, machine):
 def test_a_claim_by_hand_without_labels_takes_a_machine_that_is_on(cluster):
     cluster.machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.node() is not None and is_ready(cluster))
-    claim = cluster.claim_by_hand("mine")
+    claim = cluster.create_manual_claim("mine")
     assert claim.metadata.labels == {}
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.run(3600)
     assert cluster.phase(claim) == "ready"
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     cluster.client.delete(type(claim), "mine", "lab")
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["off"]
 
 
 @pytest.mark.requirement("CLAIM-69", "CLAIM-86", "FAULT-65")
@@ -245,7 +247,7 @@ def test_slots_that_name_one_node_are_one_machine_of_the_oldest(cluster):
     said = cluster.condition(cluster.slot("twin"), "InvalidSlot")
     assert said.reason == "NodeNameTaken"
     assert cluster.phase(claim) == "ready"
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 # --- what a node says of its machine ---------------------------------------------------------------------------
@@ -257,7 +259,7 @@ def test_a_node_that_stays_ready_for_a_minute_after_its_machine_went_off_is_not_
     """The last heartbeats of a machine can be late; its node looks alive although it is not."""
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off", step=0.2)
     for _ in range(12):
         renew(cluster)
@@ -265,8 +267,8 @@ def test_a_node_that_stays_ready_for_a_minute_after_its_machine_went_off_is_not_
         assert is_ready(cluster)
         assert cluster.phase(claim) == "ready", "marked, and not yet believed to be off"
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 def is_ready(cluster):
@@ -287,22 +289,22 @@ def test_a_kubelet_that_renews_its_lease_while_its_node_is_not_ready_counts_as_o
     cluster.machine()
     claim = cluster.ready()
     if wanted == "never asked for":
-        cluster.unclaim(claim)
-        cluster.until("free", lambda: at_rest(cluster))
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
         press(cluster)
-    cluster.behave("m", power_off="lie")
+    cluster.set_behaviour("m", power_off="lie")
     cluster.until("ready", lambda: cluster.node() is not None and is_ready(cluster))
-    before = len(commands_of_jobs(cluster)) - (wanted == "never asked for")
-    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    before = len(job_commands(cluster)) - (wanted == "never asked for")
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
     cluster.until("not ready", lambda: cluster.node() is not None and not is_ready(cluster))
     if wanted == "withdrawn":
-        cluster.unclaim(claim)
-    cluster.until("told to stop", lambda: len(commands_of_jobs(cluster)) > before)
+        cluster.delete_claim(claim)
+    cluster.until("told to stop", lambda: len(job_commands(cluster)) > before)
     cluster.until("it says so", lambda: cluster.condition(cluster.slot(), "KubeletAlive"))
     cluster.run(600)
     assert cluster.node() is not None, "the node of a machine that is on is never deleted"
     assert wanted != "withdrawn" or cluster.phase(claim) == "ready"
-    assert commands_of_jobs(cluster)[before:] == ["off"] * len(commands_of_jobs(cluster)[before:])
-    assert 1 <= len(commands_of_jobs(cluster)[before:]) <= cluster.settings.max_attempts + 1
-    cluster.behave("m", power_off="obey")
-    cluster.until("free", lambda: at_rest(cluster), within=2 * 3600)
+    assert job_commands(cluster)[before:] == ["off"] * len(job_commands(cluster)[before:])
+    assert 1 <= len(job_commands(cluster)[before:]) <= cluster.settings.max_attempts + 1
+    cluster.set_behaviour("m", power_off="obey")
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)

@@ -1,7 +1,7 @@
 """Hands that take apart what holds a machine for its owner: the NodeReclaim, its finalizer, the Job that it runs."""
 
 import pytest
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -79,10 +79,10 @@ def test_a_job_that_was_to_take_the_machine_out_of_its_cluster_is_not_in_the_way
     """The manager dies when it has made the Job and not let it run, and the owner gives the machine back."""
     cluster.script("leave", "m", sends=0, code=0)
     held(cluster, reclaimPodSpec=LEAVE)
-    strike = Strike(
-        cluster, makes_shutdown_job, does=lambda: cluster.client.delete(NodeReclaim, "m", "lab"), kills=True
+    strike = RequestHook(
+        cluster, is_job_creation, action=lambda: cluster.client.delete(NodeReclaim, "m", "lab"), kills=True
     )
-    cluster.until("its Job is made", lambda: strike.struck, within=60)
+    cluster.until("its Job is made", lambda: strike.triggered, within=60)
     cluster.restart()
     claim = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)

@@ -13,19 +13,19 @@ from datetime import timedelta
 
 import pytest
 import structlog
-from lab import monitors
-from lab.monitors.base import History, TargetRead
-from lab.record import Change, Command, Power, Record, change_of, in_order
-from lab.run import CANARY
+from harness import monitors
+from harness.monitors.base import RunHistory, TargetRead
+from harness.record import ObjectChange, PowerChange, PowerCommand, RunRecord, change_from_write, sort_chronologically
+from harness.scenarios.result import CANARY_PASSWORD
+from virtual.chaos import ChaosMonkey
 from virtual.cluster import NAMESPACE
-from virtual.hands import Hands
-from virtual.telling import PerturbedCluster
-from virtual.told import OPERATOR
+from virtual.queries import OPERATOR_USER
+from virtual.runner import FaultyCluster
 
 from homelab_api import names
 from homelab_api.core import Secret
 from homelab_autoscaler.claim.create import SlotUnavailableError
-from homelab_autoscaler.provider.failure import CallError
+from homelab_autoscaler.provider.errors import CallError
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
 
@@ -48,7 +48,7 @@ def script(word, name):
     return {"image": "power", "command": [word, name], "volumes": volumes}
 
 
-class HandedCluster(PerturbedCluster):
+class HandedCluster(FaultyCluster):
     """Records all machines, and which writes were not the operator's."""
 
     def __init__(self):
@@ -61,20 +61,23 @@ class HandedCluster(PerturbedCluster):
         with contextlib.suppress(CallError):
             self.targets.append(TargetRead(self.clock.now(), self.target(), settled=False))
 
-    def _wrote(self, write):
-        change = change_of(write)
+    def _record_write(self, write):
+        change = change_from_write(write)
         if change is not None and (write.namespace == NAMESPACE or change.name.startswith("node-")):
             self.record.add(change)
-            if write.user != OPERATOR:
+            if write.user != OPERATOR_USER:
                 self.by_others.add(change.version)
 
 
 @pytest.fixture
 def cluster():
     with HandedCluster() as running:
-        running.listen()
+        running.start_recording()
         running.start()
-        secret = {"metadata": {"name": "bmc", "namespace": NAMESPACE}, "data": Secret.encode({"pw": CANARY.encode()})}
+        secret = {
+            "metadata": {"name": "bmc", "namespace": NAMESPACE},
+            "data": Secret.encode({"pw": CANARY_PASSWORD.encode()}),
+        }
         running.client.create_json(Secret, secret, NAMESPACE)
         for name, behaviour in MACHINES.items():
             running.machine(name, slot={f"{way}PodSpec": script(word, name) for way, word in WAYS}, **behaviour)
@@ -86,7 +89,7 @@ def cluster():
 @pytest.mark.matrix
 def test_whatever_hands_do_no_machine_is_stranded_or_powered_wrongly(cluster, seed):
     chance = random.Random(seed)
-    hands = Hands(cluster, chance, list(MACHINES))
+    hands = ChaosMonkey(cluster, chance, list(MACHINES))
     cluster.run(5)
     for _ in range(ACTS):
         change_a_mind(cluster, chance)
@@ -94,14 +97,14 @@ def test_whatever_hands_do_no_machine_is_stranded_or_powered_wrongly(cluster, se
         hands.act()
         cluster.run(chance.choice((0, 0.1, 0.5, 2, 20)))
         cluster.ask()
-    hands.rest()
-    story = "\n".join(hands.done)
+    hands.settle()
+    story = "\n".join(hands.action_log)
     cluster.until(
         "every slot has found its end", lambda: all(over(cluster, name) for name in MACHINES), within=4 * 3600
     )
     for claim in cluster.claims():
-        if claim.live and not claim.marked:
-            cluster.unclaim(claim)
+        if claim.active and not claim.deleting:
+            cluster.delete_claim(claim)
     cluster.until("every machine is off", lambda: all(over(cluster, name) for name in MACHINES), within=4 * 3600)
     assert "\n".join(violations(cluster, hands)) == "", story
 
@@ -109,9 +112,9 @@ def test_whatever_hands_do_no_machine_is_stranded_or_powered_wrongly(cluster, se
 def change_a_mind(cluster, chance):
     """The autoscaler, a schedule or a person asks for a machine, or withdraws what was asked for."""
     name = chance.choice(list(MACHINES))
-    live = [claim for claim in cluster.claims() if claim.slot_name == name and claim.live and not claim.marked]
+    live = [claim for claim in cluster.claims() if claim.slot_name == name and claim.active and not claim.deleting]
     if live and chance.random() < 0.3:
-        cluster.unclaim(chance.choice(live))
+        cluster.delete_claim(chance.choice(live))
     elif not live and chance.random() < 0.5 and not undigested(cluster, name):
         with contextlib.suppress(SlotUnavailableError):
             cluster.claim(name)
@@ -120,7 +123,7 @@ def change_a_mind(cluster, chance):
 def undigested(cluster, name):
     """An ended claim holds the name that the next one has; to wait for it takes no time here, and so has no end."""
     last = cluster.slot(name).status.last_claim
-    ended = [claim.uid for claim in cluster.claims() if claim.slot_name == name and not claim.live]
+    ended = [claim.uid for claim in cluster.claims() if claim.slot_name == name and not claim.active]
     return any(last is None or uid != last.uid for uid in ended)
 
 
@@ -129,10 +132,10 @@ def over(cluster, name):
     slot, claims = cluster.slot(name), [claim for claim in cluster.claims() if claim.slot_name == name]
     if any(not job.finished for job in cluster.jobs() if job.name.startswith(f"{name}-")):
         return False
-    live = [claim for claim in claims if claim.live]
+    live = [claim for claim in claims if claim.active]
     if live:
         (claim,) = live
-        return not claim.marked and claim.phase == "ready" and claim.committed and cluster.power(name) == "up"
+        return not claim.deleting and claim.phase == "ready" and claim.committed and cluster.power(name) == "up"
     return (
         (cluster.power(name) == "off" or cluster.condition(slot, "PowerUnknown") is not None)
         and not any(claim.committed for claim in claims)
@@ -148,10 +151,10 @@ class CompletedWhenOff(monitors.CompletedWhenOff):
 
     by_others = frozenset()
 
-    def see(self, entry, stage):
-        if isinstance(entry, Change) and entry.kind == "claim" and entry.version in self.by_others:
+    def observe(self, entry, state):
+        if isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.version in self.by_others:
             return iter(())
-        return super().see(entry, stage)
+        return super().observe(entry, state)
 
 
 class RefusalsTakeTime:
@@ -164,18 +167,18 @@ class RefusalsTakeTime:
         return any(begin <= at <= end + rest for begin, end, _ in self.refused)
 
 
-class NothingOutlivesItsOperation(RefusalsTakeTime, monitors.NothingOutlivesItsOperation):
+class NothingOutlivesItsOperation(RefusalsTakeTime, monitors.NoStaleLocksOrCordons):
     """A lock that expired while its operation is refused holds nobody; it stays until the operation goes on."""
 
-    def _overdue(self, name, slot, at, stage):
-        return iter(()) if self.excused(at, stage) else super()._overdue(name, slot, at, stage)
+    def _overdue(self, name, slot, at, state):
+        return iter(()) if self.excused(at, state) else super()._overdue(name, slot, at, state)
 
 
 class ReadyOrEndedInTime(RefusalsTakeTime, monitors.ReadyOrEndedInTime):
     """A claim whose status must not be written ends when it may."""
 
-    def _late(self, claim, at, stage):
-        return not self.excused(at, stage) and super()._late(claim, at, stage)
+    def _is_overdue(self, claim, at, state):
+        return not self.excused(at, state) and super()._is_overdue(claim, at, state)
 
 
 ADAPTED = (CompletedWhenOff, NothingOutlivesItsOperation, ReadyOrEndedInTime)
@@ -184,38 +187,38 @@ WATCHED = tuple(kind for kind in monitors.MONITORS if not any(issubclass(ours, k
 
 def violations(cluster, hands):
     """What the monitors of the guarantees say; Jobs are what they were made as, and what hands let run is by hand."""
-    record = Record(NAMESPACE)
-    known = {"by_others": frozenset(cluster.by_others), "refused": tuple(hands.refusals)}
+    record = RunRecord(NAMESPACE)
+    known = {"by_others": frozenset(cluster.by_others), "refused": tuple(hands.denials)}
     adapted = [type(kind.__name__, (kind,), known) for kind in ADAPTED]
     made, let_run, latest = {}, set(), {}
-    commands = [Command.of(entry) for entry in cluster.room.ledger.entries()]
-    for entry in in_order([*cluster.record.entries(), *commands]):
-        if isinstance(entry, Command):
+    commands = [PowerCommand.of(entry) for entry in cluster.room.ledger.entries()]
+    for entry in sort_chronologically([*cluster.record.entries(), *commands]):
+        if isinstance(entry, PowerCommand):
             uid = latest.get(entry.sender, "")
             record.add(replace(entry, sender="hand" if uid in let_run else f"{entry.sender}~{uid}"))
             continue
-        if isinstance(entry, Change) and entry.kind == "job":
+        if isinstance(entry, ObjectChange) and entry.kind == "job":
             if entry.created:
                 latest[entry.name] = entry.uid
             entry = as_made(entry, made)  # noqa: PLW2901 - the same entry, undisguised
-            if monitors.base.released(entry) is not None and entry.version in cluster.by_others:
+            if monitors.base.unsuspended_job(entry) is not None and entry.version in cluster.by_others:
                 let_run.add(entry.uid)
         record.add(entry)
     for name in MACHINES:
         for at, power in cluster.at(name).history:
-            record.add(Power(at, name, power.value))
-    history = History(
+            record.add(PowerChange(at, name, power.value))
+    history = RunHistory(
         entries=record.entries(),
         settings=cluster.settings,
-        wire=[write for life in cluster.interposers for write in life.writes],
+        requests=[write for life in cluster.injectors for write in life.writes],
         targets=cluster.targets,
-        logs=[said.message for said in cluster.said],
-        canary=CANARY,
+        logs=[said.message for said in cluster.reported],
+        canary=CANARY_PASSWORD,
         ended_at=cluster.time.now(),
     )
     found = monitors.check(history, (*WATCHED, *adapted))
-    uncounted = tuple(f"S6: slot {slot} was asked to stop" for slot in hands.unremembered)
-    tally = f"{len(hands.done)} hands, {hands.answered} requests refused, {len(commands)} power commands"
+    uncounted = tuple(f"S6: slot {slot} was asked to stop" for slot in hands.lost_shutdown_records)
+    tally = f"{len(hands.action_log)} hands, {hands.denied_count} requests refused, {len(commands)} power commands"
     structlog.get_logger().info("hands", tally=tally, found=found)
     return [line for line in found if not (uncounted and line.startswith(uncounted))]
 

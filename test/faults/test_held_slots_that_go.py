@@ -7,8 +7,8 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.rest import at_rest
-from virtual.strikes import Strike
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
@@ -36,8 +36,8 @@ def serving(cluster):
 
 def off_again(cluster):
     never_used(cluster)
-    cluster.unclaim(cluster.ready())
-    cluster.until("nothing is owed", lambda: at_rest(cluster))
+    cluster.delete_claim(cluster.ready())
+    cluster.until("nothing is owed", lambda: is_off_and_idle(cluster))
 
 
 def fails_a_claim(method, target, body):
@@ -74,11 +74,11 @@ def test_a_veto_whose_slot_went_in_the_last_instant_of_a_manager_is_collected_by
     serving(cluster)
     take_back(cluster)
     cluster.run(60)
-    strike = Strike(
+    strike = RequestHook(
         cluster, lambda method, target, _: method == "DELETE" and "nodereclaims" in target, before=True, kills=True
     )
     delete_slot(cluster)
-    cluster.until("the manager died before it ended the veto", lambda: strike.struck)
+    cluster.until("the manager died before it ended the veto", lambda: strike.triggered)
     assert cluster.slot() is None
     cluster.restart()
     cluster.until("nothing is left", lambda: nothing_left(cluster), within=60)
@@ -102,7 +102,7 @@ def test_a_machine_whose_claim_had_failed_before_its_owner_took_it_stays_on_for_
     cluster.machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     claim = cluster.claim()
     cluster.until("asked", lambda: cluster.commands() == ["on"])
-    Strike(cluster, fails_a_claim, does=lambda: take_back(cluster))
+    RequestHook(cluster, fails_a_claim, action=lambda: take_back(cluster))
     cluster.until("given up at the gate", lambda: cluster.phase(claim) == "failed")
     cluster.run(60)
     assert (cluster.reason(claim), cluster.power()) == ("ReadinessGateTimeout", "up")
@@ -112,4 +112,4 @@ def test_a_machine_whose_claim_had_failed_before_its_owner_took_it_stays_on_for_
     cluster.client.delete(NodeReclaim, "m", NAMESPACE)
     cluster.run(595)
     assert cluster.commands() == ["on"]
-    cluster.until("off, since nobody claimed it", lambda: at_rest(cluster))
+    cluster.until("off, since nobody claimed it", lambda: is_off_and_idle(cluster))

@@ -3,7 +3,7 @@
 from datetime import timedelta
 
 import pytest
-from lab.hours import CLOSED, LONG, Hours
+from harness.schedule import ALWAYS_CLOSED, LONG_OVERRIDE, ScheduleClient
 
 from homelab_api.v2alpha1 import Call
 
@@ -12,23 +12,23 @@ pytestmark = [pytest.mark.faults, pytest.mark.any_control_plane, pytest.mark.tim
 
 def test_a_window_brings_the_machine_and_its_end_sends_it_off(scene):
     scene.manager()
-    hours = Hours(scene.pool)
-    hours.declare(scene.machine, CLOSED, gracefulShutdownTimeout="1s")
+    hours = ScheduleClient(scene.pool)
+    hours.define(scene.machine, ALWAYS_CLOSED, gracefulShutdownTimeout="1s")
     scene.pool.until("closed", lambda: hours.phase == "Inactive")
     assert not scene.pool.claims()
 
-    hours.override(hours.until(LONG, is_open=True))
+    hours.override(hours.until(LONG_OVERRIDE, is_open=True))
     scene.pool.until("serving", lambda: hours.says("MachineReady") == "MachineReady")
     (claim,) = scene.pool.claims()
     assert (claim.spec.call, str(claim.phase)) == (Call.SCHEDULE, "ready")
     assert scene.world.power(scene.machine) == "up"
     assert scene.is_ready()
-    assert hours.found.status.node_ref.name == scene.node
+    assert hours.current.status.node_ref.name == scene.node
 
     # Said for a moment only: nobody writes when it is over.
     hours.override(hours.until(timedelta(seconds=1), is_open=True))
     scene.pool.until("nobody wants it", lambda: not any(found.wants_machine for found in scene.pool.claims()))
-    scene.until_at_rest()
+    scene.until_off_and_idle()
     scene.pool.until("told", lambda: hours.phase == "Inactive")
     assert scene.commands == ["on", "off"]
     assert scene.pool.last_claim(scene.machine) == (claim.uid, "ScheduleEnded")

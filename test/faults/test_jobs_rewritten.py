@@ -1,7 +1,7 @@
 """Labels and owners of a running lifecycle Job are rewritten by somebody: it stays what it is. On virtual time."""
 
 import pytest
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -44,10 +44,10 @@ def test_a_running_startup_job_is_followed_and_its_slot_not_offered(cluster, how
     rewrite(cluster, how)
     if restarted:
         cluster.restart()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(1)
     assert not cluster.increase(), "its machine is on its way"
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -70,7 +70,7 @@ def test_a_running_shutdown_job_is_not_made_a_second_time(cluster, how, restarte
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", seconds=150.0)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("asked", lambda: running(cluster, "off"), step=0.2)
     rewrite(cluster, how)
     if restarted:
@@ -78,5 +78,5 @@ def test_a_running_shutdown_job_is_not_made_a_second_time(cluster, how, restarte
     cluster.run(100)
     assert cluster.commands() == ["on", "off"]
     assert not cluster.increase(), "its shutdown is under way"
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]

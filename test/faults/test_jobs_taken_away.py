@@ -1,8 +1,8 @@
 """Lifecycle Jobs that somebody else takes away or keeps from running. On virtual time, with true numbers."""
 
 import pytest
-from virtual.rest import at_rest
-from virtual.scripts import Script
+from virtual.queries import is_off_and_idle
+from virtual.scripts import PowerScript
 
 from homelab_api.core import Job, Pod
 from kube_sandbox.apiserver import Fault
@@ -40,7 +40,7 @@ def test_a_startup_job_deleted_before_it_sent_anything_fails_its_claim_at_its_de
     delete_jobs(cluster)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "DeadlineExceeded"
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert set(cluster.commands()) <= {"off"}
 
 
@@ -49,13 +49,13 @@ def test_a_shutdown_job_deleted_while_it_runs_is_made_again_as_another_attempt(c
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", sends=0, hangs=True)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("running", lambda: any(not job.finished for job in cluster.jobs()))
     cluster.run(5)
     cluster.scripts.scripts.clear()
     delete_jobs(cluster)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -69,8 +69,8 @@ def test_a_sweep_of_all_jobs_of_the_namespace_repeats_no_command(cluster, when):
     if when != "booting":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     if when == "off":
-        cluster.unclaim(claim)
-        cluster.until("free", lambda: at_rest(cluster))
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
     delete_jobs(cluster, running=False)
     cluster.run(1800)
     assert cluster.commands() == (["on", "off"] if when == "off" else ["on"])
@@ -84,22 +84,22 @@ def test_a_pod_that_quota_or_admission_refuses_ends_its_operation_in_time_and_sa
     cluster.machine()
     claim = cluster.ready() if when == "shutdown" else None
     refusal = Fault(kind="error", verb="create", resource="pods", namespace="lab", code=403, message="exceeded quota")
-    rule = cluster.in_loop(lambda: cluster.plane.server.faults.add(refusal))
+    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(refusal))
     if when == "boot":
         claim = cluster.claim()
         ended = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
         assert ended <= cluster.settings.autoscaler_max_node_provision_time
         assert cluster.reason(claim) == "DeadlineExceeded"
-        assert "exceeded quota" in cluster.fresh(claim).status.message
+        assert "exceeded quota" in cluster.refetch(claim).status.message
     else:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("said", lambda: "Refused" in cluster.reasons("m"), within=60)
         cluster.run(1800)
         assert cluster.power() == "up"
         assert cluster.phase(claim) == "ready", "marked, and its machine is on"
     assert cluster.commands() == ["on"] * (when == "shutdown")
-    cluster.in_loop(lambda: cluster.plane.server.faults.remove(rule))
-    cluster.until("free", lambda: at_rest(cluster), within=600)
+    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=600)
     assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), "nothing was asked, nothing is owed"
 
 
@@ -109,19 +109,19 @@ def test_a_pod_that_quota_or_admission_refuses_ends_its_operation_in_time_and_sa
 def test_an_image_that_cannot_be_pulled_ends_the_operation_in_time(cluster, when):
     cluster.machine()
     claim = cluster.ready() if when == "shutdown" else None
-    cluster.scripts.scripts["on" if when == "boot" else "off", "m"] = Script(image_missing=True)
+    cluster.scripts.scripts["on" if when == "boot" else "off", "m"] = PowerScript(image_missing=True)
     if when == "boot":
         claim = cluster.claim()
         ended = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
         assert ended <= cluster.settings.boot_budget
         assert cluster.reason(claim) == "StartupJobTimeout"
-        cluster.until("free", lambda: at_rest(cluster), within=2 * 3600)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
         assert cluster.commands() == []
         return
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("said", lambda: "ShutdownAttemptLimitReached" in cluster.reasons(claim.name))
     assert cluster.condition(cluster.slot(), "NeedsHuman")
     assert (cluster.power(), cluster.phase(claim)) == ("up", "ready")
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: at_rest(cluster), within=2 * 3600)
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
     assert cluster.commands() == ["on", "off"]

@@ -1,7 +1,7 @@
 """A released Job whose container never ran asked the machine for nothing: no debt, and no evidence of power."""
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import SlotCondition
@@ -17,7 +17,7 @@ def pod_of(cluster, kind):
 
 def commands_and_shutdown_jobs(cluster):
     made = [write.name for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
-    return commands_of_jobs(cluster), [name for name in made if "shutdown" in name]
+    return job_commands(cluster), [name for name in made if "shutdown" in name]
 
 
 @pytest.mark.slow
@@ -28,14 +28,14 @@ def test_a_boot_whose_image_cannot_be_pulled_fails_at_its_time_and_owes_no_shutd
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=500)
     assert cluster.reason(claim) == "StartupJobTimeout"
-    assert "no container of it ever ran" in cluster.fresh(claim).status.message
-    cluster.until("let go", lambda: not cluster.fresh(claim).committed, within=60)
+    assert "no container of it ever ran" in cluster.refetch(claim).status.message
+    cluster.until("let go", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(300)
     assert commands_and_shutdown_jobs(cluster) == ([], [])
     assert cluster.target() == 0
     cluster.script("on", "m")
     assert cluster.ready()
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
@@ -45,11 +45,11 @@ def test_a_boot_withdrawn_while_its_image_cannot_be_pulled_owes_no_shutdown(clus
     cluster.script("on", "m", image_missing=True)
     claim = cluster.claim()
     cluster.run(after)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
     cluster.run(300)
     assert commands_and_shutdown_jobs(cluster) == ([], [])
-    assert at_rest(cluster)
+    assert is_off_and_idle(cluster)
 
 
 @pytest.mark.slow
@@ -64,7 +64,7 @@ def test_who_was_not_there_when_the_pod_went_does_not_know_and_switches_off(clus
     cluster.start()
     cluster.until("let go", lambda: not any(entry.committed for entry in cluster.claims()), within=600)
     assert cluster.reason(claim) == "StartupJobTimeout"
-    assert commands_of_jobs(cluster) == ["off"]
+    assert job_commands(cluster) == ["off"]
 
 
 def test_a_script_that_failed_after_it_had_begun_owes_its_shutdown(cluster):
@@ -72,8 +72,8 @@ def test_a_script_that_failed_after_it_had_begun_owes_its_shutdown(cluster):
     cluster.script("on", "m", code=1)
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=100)
-    cluster.until("off", lambda: at_rest(cluster), within=600)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -84,10 +84,10 @@ def test_a_boot_withdrawn_in_the_moment_of_its_power_command_is_reversed(cluster
     claim = cluster.claim()
     cluster.until("it is asked", lambda: pod_of(cluster, "startup") is not None, within=30, step=0.1)
     cluster.run(after)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert cluster.power() == "off"
-    assert commands_of_jobs(cluster) in ([], ["off"], ["on", "off"])
+    assert job_commands(cluster) in ([], ["off"], ["on", "off"])
 
 
 @pytest.mark.slow
@@ -95,12 +95,12 @@ def test_a_pod_taken_away_by_force_while_its_script_runs_has_run(cluster):
     cluster.machine()
     cluster.script("on", "m", hangs=True)
     claim = cluster.claim()
-    cluster.until("it runs", lambda: "on" in commands_of_jobs(cluster), within=60)
+    cluster.until("it runs", lambda: "on" in job_commands(cluster), within=60)
     cluster.run(5)
     cluster.client.delete(Pod, pod_of(cluster, "startup").name, "lab", grace_period=0)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
-    cluster.until("off", lambda: at_rest(cluster), within=600)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -113,9 +113,9 @@ def test_what_a_silent_kubelet_has_may_have_run(cluster):
     cluster.run(40)
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
     cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
-    assert commands_of_jobs(cluster) == ["off"]
+    assert job_commands(cluster) == ["off"]
 
 
 @pytest.mark.slow
@@ -125,9 +125,9 @@ def test_a_shutdown_that_never_ran_is_not_a_machine_that_was_told(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", image_missing=True)
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(100)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=2400)
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "nobody told it anything"
 
@@ -137,8 +137,8 @@ def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown
     cluster.script("on", "m", image_missing=True)
     claim = cluster.claim()
     assert cluster.until("reported", lambda: "JobCannotStart" in cluster.reasons(), within=30) == 2
-    cluster.until("finalizer removed", lambda: not cluster.fresh(claim).committed, within=60)
-    assert cluster.fresh(claim).status.message == (
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
+    assert cluster.refetch(claim).status.message == (
         f"Job {claim.name}-startup: ImagePullBackOff: no such image; "
         "Job was active longer than specified deadline; no container of it ever ran"
     )
@@ -161,12 +161,12 @@ def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, w
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": host == "cordoned"}}))
     claim = cluster.claim()
     cluster.run(seconds)
-    (event,) = (entry for entry in cluster.said if entry.reason == "JobCannotStart" and entry.name == "m")
+    (event,) = (entry for entry in cluster.reported if entry.reason == "JobCannotStart" and entry.name == "m")
     assert ("Unschedulable" if host == "cordoned" else ": not yet") in event.message
     if host == "unreachable":
         unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
         cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(30)
     assert len(commands_and_shutdown_jobs(cluster)[1]) == shutdowns
     assert shutdowns or cluster.phase(claim) == "gone"

@@ -1,15 +1,15 @@
 """A lifecycle Job that somebody takes away, stops, or lets run: one intent, one command. On virtual time."""
 
 import pytest
-from virtual.operator import Died
-from virtual.rest import at_rest
-from virtual.strikes import Strike
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.jobs import Jobs
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import JsonPatch, MergePatch
 
 pytestmark = pytest.mark.faults
@@ -35,7 +35,7 @@ def dies_before_release(cluster):
 
     def before(method, target, body):
         if method == "PATCH" and "/jobs/" in target and b"suspend" in body:
-            raise Died
+            raise OperatorKilled
 
     cluster.operator.client.transport.before = before
 
@@ -52,7 +52,7 @@ def then(request, cluster):
 def test_a_shutdown_whose_job_is_lost_is_sent_once(cluster, meddle, then, asked_by):
     cluster.machine(stop_seconds=60.0, on=asked_by == "nobody")
     if asked_by == "claim":
-        cluster.unclaim(cluster.ready())
+        cluster.delete_claim(cluster.ready())
     cluster.script("off", "m", seconds=15.0)
     cluster.until("asked", lambda: running(cluster, "off"), step=0.2)
     before = len(cluster.commands())
@@ -66,7 +66,7 @@ def test_a_shutdown_whose_job_is_lost_is_sent_once(cluster, meddle, then, asked_
     cluster.run(110)
     assert len(cluster.commands()) == before, "whether the machine goes is seen first"
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: at_rest(cluster, by_us=False), within=7200)
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
     assert cluster.commands().count("off") <= 2, "the machine went; a proof is asked for once more at most"
 
 
@@ -76,7 +76,7 @@ def test_a_controller_that_suspends_whatever_runs_gets_one_command_per_attempt(c
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", sends=0, seconds=15.0)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     end = cluster.seconds + 900
     while cluster.seconds < end:
         suspend(cluster)
@@ -100,7 +100,7 @@ def test_a_boot_whose_job_is_lost_is_no_verdict_and_is_not_sent_again(cluster, m
     then()
     cluster.run(2)
     reason = "JobVanished" if meddle is sweep else "JobSuspended"
-    assert cluster.condition(cluster.fresh(claim), "JobLost").reason == reason
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == reason
     assert reason in cluster.reasons(claim.name)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
@@ -119,7 +119,7 @@ def test_a_startup_job_that_failed_and_vanished_is_said_at_once(cluster):
     cluster.run(2)
     assert "JobVanished" in cluster.reasons(claim.name)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    found = cluster.fresh(claim)
+    found = cluster.refetch(claim)
     assert found.status.reason == "DeadlineExceeded"
     assert "was lost" in found.status.message
 
@@ -136,7 +136,7 @@ def test_a_job_that_somebody_else_lets_run_is_deleted_at_first_sight(cluster, op
     if operation == "boot":
         claim = cluster.claim()
     else:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
     cluster.run(1)
     (waiting,) = [job for job in cluster.jobs() if job.suspended]
@@ -149,7 +149,7 @@ def test_a_job_that_somebody_else_lets_run_is_deleted_at_first_sight(cluster, op
     assert len(cluster.commands()) == told
     cluster.scripts.scripts.clear()
     if operation == "shutdown":
-        cluster.until("free", lambda: at_rest(cluster), within=7200)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=7200)
         assert cluster.commands() == ["on", "off"]
 
 
@@ -161,13 +161,13 @@ def test_a_job_that_was_released_once_and_suspended_by_somebody_is_not_released_
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
     cluster.run(1)
     cluster.kill()
-    jobs = Jobs(cluster.client, cluster.clock, cluster.settings)
+    jobs = JobClient(cluster.client, cluster.clock, cluster.settings)
     (before,) = cluster.jobs()
-    assert jobs.release(before, f"lease/1/{claim.uid}")
+    assert jobs.unsuspend(before, f"lease/1/{claim.uid}")
     suspend(cluster)
-    assert not jobs.release(before, f"lease/0/{claim.uid}")
+    assert not jobs.unsuspend(before, f"lease/0/{claim.uid}")
     (after,) = cluster.jobs()
-    assert not jobs.release(after, f"lease/2/{claim.uid}")
+    assert not jobs.unsuspend(after, f"lease/2/{claim.uid}")
     assert all(job.suspended for job in cluster.jobs())
 
 
@@ -176,7 +176,7 @@ def test_what_a_job_left_behind_is_seen_off_before_its_time_is_over(cluster):
     cluster.machine(stop_seconds=200.0)
     claim = cluster.ready()
     cluster.script("off", "m", hangs=True)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("asked", lambda: running(cluster, "off"), step=0.2)
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Orphan")
@@ -184,7 +184,7 @@ def test_what_a_job_left_behind_is_seen_off_before_its_time_is_over(cluster):
     assert [pod.name for pod in cluster.pods() if "shutdown" in pod.name] == []
     assert "JobVanished" in cluster.reasons()
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: at_rest(cluster, by_us=False), within=7200)
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
     assert cluster.commands() == ["on", "off", "off"], "a proof is asked for once more"
 
 
@@ -194,20 +194,20 @@ def test_a_suspended_job_that_the_slot_does_not_remember_is_entered_before_it_ru
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), within=120, step=0.2)
     cluster.kill()
     (job,) = cluster.jobs()
-    ledger = ShutdownLedger().text()
+    ledger = ShutdownRecord().serialize()
     body = {"metadata": {"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: ledger}}}
     cluster.client.patch(Node, "m", "lab", MergePatch(body))
     cluster.start()
     cluster.until("asked", lambda: cluster.commands() == ["off"], step=0.2)
-    kept = ShutdownLedger.read(cluster.slot())
-    assert (kept.job_name, kept.counted_job, kept.open) == (job.name, job.name, True)
+    kept = ShutdownRecord.read(cluster.slot())
+    assert (kept.job_name, kept.counted_job, kept.in_progress) == (job.name, job.name, True)
 
 
 def test_withdrawing_a_job_that_somebody_copied_leaves_the_shutdown_that_runs_open(cluster):
     cluster.machine(stop_seconds=60.0)
     claim = cluster.ready()
     cluster.script("off", "m", seconds=40.0)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("asked", lambda: running(cluster, "off"), step=0.2)
     (job,) = [job for job in cluster.jobs() if not job.finished]
     raw = cluster.raw("batch", "jobs", job.name)
@@ -217,8 +217,8 @@ def test_withdrawing_a_job_that_somebody_copied_leaves_the_shutdown_that_runs_op
     cluster.client.create_json(Job, {"metadata": metadata, "spec": spec}, "lab")
     cluster.run(5)
     assert [entry.name for entry in cluster.jobs() if not entry.finished] == [job.name]
-    ledger = ShutdownLedger.read(cluster.slot())
-    assert (ledger.job_name, ledger.open) == (job.name, True)
+    ledger = ShutdownRecord.read(cluster.slot())
+    assert (ledger.job_name, ledger.in_progress) == (job.name, True)
     assert not cluster.increase()
 
 
@@ -243,7 +243,7 @@ def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may
     claim = cluster.claim()
     cluster.run(2)
     (job,) = cluster.jobs()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.restart()
     actions = {
         "none": lambda: None,
@@ -251,7 +251,9 @@ def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may
         "unsuspend": lambda: suspend(cluster, value=False),
         "delete": lambda: sweep(cluster),
     }
-    Strike(cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, does=actions[meddling])
+    RequestHook(
+        cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, action=actions[meddling]
+    )
     cluster.run(10)
     assert cluster.get(Job, job.name) is None
     assert cluster.commands() == commands
@@ -265,7 +267,7 @@ def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_
     suspend(cluster)
     cluster.run(2)
     assert (cluster.jobs(), cluster.commands()) == ([], ["on"])
-    assert cluster.condition(cluster.fresh(claim), "JobLost").reason == "JobSuspended"
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobSuspended"
     assert cluster.reasons(claim.name).count("JobSuspended") == 1
 
 
@@ -274,7 +276,7 @@ def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finis
     cluster.machine()
     cluster.machine("other", declare=False)
     cluster.kill()
-    cluster.claim_by_hand("c")
+    cluster.create_manual_claim("c")
     pod = {
         "restartPolicy": "Never",
         "nodeName": "host",
@@ -290,7 +292,7 @@ def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finis
 
 
 def test_pod_of_a_deleted_shutdown_job_is_stopped_within_a_second(cluster):
-    cluster.unclaim(cluster.ready(cluster.machine(boot_seconds=5.0, stop_seconds=200.0)))
+    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0, stop_seconds=200.0)))
     cluster.script("off", "m", hangs=True)
     cluster.until("running", lambda: running(cluster, "off"), within=60)
     (job,) = (job for job in cluster.jobs() if not job.finished)

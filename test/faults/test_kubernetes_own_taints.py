@@ -1,10 +1,10 @@
 """What Kubernetes and its cloud controllers keep on a node that says Ready, and what they have yet to write there."""
 
 import pytest
-from virtual.actors import UNINITIALIZED, CloudController
+from virtual.third_parties import UNINITIALIZED_TAINT, CloudController
 
 from homelab_api.v2alpha1 import Call, Node
-from homelab_autoscaler.provider.pool import NodeRef
+from homelab_autoscaler.provider.state.pool import NodeRef
 
 
 def usable(cluster, machine="m"):
@@ -17,7 +17,7 @@ def usable(cluster, machine="m"):
 def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_is_ready_after_it(cluster, how):
     cluster.group(adoptRunningMachines=how == "adopted")
     cloud = CloudController(cluster, after=40)
-    cluster.machine(taints=(UNINITIALIZED,), on=how != "boot", declare=how != "by hand")
+    cluster.machine(taints=(UNINITIALIZED_TAINT,), on=how != "boot", declare=how != "by hand")
     if how == "boot":
         claim = cluster.claim()
     elif how == "by hand":
@@ -31,14 +31,14 @@ def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_
 
     def waits():
         node = cluster.node()
-        if node is not None and any(taint.key == UNINITIALIZED["key"] for taint in node.spec.taints):
+        if node is not None and any(taint.key == UNINITIALIZED_TAINT["key"] for taint in node.spec.taints):
             ids.add(node.spec.provider_id)
             assert cluster.phase(claim) != "ready"
         return cluster.phase(claim) == "ready"
 
     cluster.until("ready", waits)
     assert ids == {""}
-    assert cloud.refused == []
+    assert cloud.errors == []
     assert cluster.node().spec.provider_id == "cloud://zone-a/node-m"
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
@@ -49,7 +49,7 @@ def test_a_node_that_waits_for_a_cloud_controller_gets_its_id_from_that_one_and_
 @pytest.mark.requirement("STATE-49")
 def test_the_provider_answers_by_the_claims_own_id_until_the_node_has_one_and_to_both_in_between(cluster):
     CloudController(cluster, after=60)
-    cluster.machine(taints=(UNINITIALIZED,))
+    cluster.machine(taints=(UNINITIALIZED_TAINT,))
     assert cluster.increase()
     cluster.until("the node registers", cluster.node)
     (claim,) = cluster.claims()
@@ -72,21 +72,21 @@ def test_the_provider_answers_by_the_claims_own_id_until_the_node_has_one_and_to
 
 @pytest.mark.slow
 def test_a_boot_whose_cloud_controller_never_comes_fails_and_names_what_it_waited_for(cluster):
-    cluster.machine(taints=(UNINITIALIZED,))
+    cluster.machine(taints=(UNINITIALIZED_TAINT,))
     claim = cluster.claim()
     cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    assert "node.cloudprovider.kubernetes.io/uninitialized" in cluster.fresh(claim).status.message
+    assert "node.cloudprovider.kubernetes.io/uninitialized" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off")
 
 
 def test_a_slot_that_takes_the_cloud_controllers_taint_away_itself_boots_and_gets_our_own_id(cluster):
-    removed = {"key": UNINITIALIZED["key"], "effect": "NoSchedule"}
-    cluster.machine(taints=(UNINITIALIZED,), slot={"taintsToRemove": [removed]})
+    removed = {"key": UNINITIALIZED_TAINT["key"], "effect": "NoSchedule"}
+    cluster.machine(taints=(UNINITIALIZED_TAINT,), slot={"taintsToRemove": [removed]})
     claim = cluster.ready()
     node = cluster.node()
     assert node.spec.provider_id == f"homelab://lab/m/{claim.uid}"
-    assert all(taint.key != UNINITIALIZED["key"] for taint in node.spec.taints)
+    assert all(taint.key != UNINITIALIZED_TAINT["key"] for taint in node.spec.taints)
     assert [instance.id for instance in cluster.provider()[0].view("pool").instances] == [node.spec.provider_id]
 
 
@@ -96,13 +96,13 @@ def test_a_boot_waits_for_the_nodes_routes(cluster):
     cluster.machine()
     claim = cluster.claim()
     cluster.until("it registers", cluster.node)
-    cluster.node_condition("NetworkUnavailable", "True")
+    cluster.set_node_condition("NetworkUnavailable", "True")
     cluster.until("Ready", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
     cluster.run(60)
     assert cluster.phase(claim) == "booting"
     assert usable(cluster).reason == "NodeUnusable"
     assert "network-unavailable:NoSchedule" in usable(cluster).message
-    cluster.node_condition("NetworkUnavailable", "False")
+    cluster.set_node_condition("NetworkUnavailable", "False")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=5)
     assert cluster.slot().status.phase == "ready"
 
@@ -112,13 +112,13 @@ def test_a_boot_waits_for_the_nodes_routes(cluster):
 def test_a_ready_machine_that_loses_its_routes_is_reported_and_left_alone(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.node_condition("NetworkUnavailable", "True")
+    cluster.set_node_condition("NetworkUnavailable", "True")
     cluster.run(5)
     assert cluster.slot().status.phase == "booting"
     assert "network-unavailable" in usable(cluster).message
     cluster.run(7200)
     assert cluster.phase(claim) == "ready"
-    cluster.node_condition("NetworkUnavailable", "False")
+    cluster.set_node_condition("NetworkUnavailable", "False")
     cluster.run(5)
     assert cluster.slot().status.phase == "ready"
     assert cluster.commands() == ["on"]

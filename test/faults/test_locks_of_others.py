@@ -3,8 +3,8 @@
 from datetime import timedelta
 
 import pytest
-from virtual.locks import lock
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -65,19 +65,19 @@ def marks(cluster):
 def test_a_lock_that_our_lease_did_not_fence_is_waited_out_and_told(cluster, owner, lease):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-down", 300, owner, lease=lease)
+    add_foreign_lock(cluster, "scale-down", 300, owner, lease=lease)
     until = format_time(cluster.clock.now() + timedelta(seconds=300))
     claim = cluster.claim()
     cluster.run(290)
     assert cluster.commands() == []
-    for said in (locked(cluster), cluster.condition(cluster.fresh(claim), ClaimCondition.LOCKED)):
+    for said in (locked(cluster), cluster.condition(cluster.refetch(claim), ClaimCondition.LOCKED)):
         assert said.reason == "LockHeld"
         assert owner in said.message
         assert f"until {until}" in said.message
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
     assert cluster.commands() == ["on"]
     assert locked(cluster) is None
-    assert cluster.fresh(claim).condition(ClaimCondition.LOCKED).status == "False"
+    assert cluster.refetch(claim).condition(ClaimCondition.LOCKED).status == "False"
     assert marks(cluster) == set()
 
 
@@ -87,7 +87,7 @@ def test_a_lock_that_our_lease_did_not_fence_is_waited_out_and_told(cluster, own
 def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight_whoever_restarts(cluster, broken):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "firmware", 300, "firmware-flow/0")
+    add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
     annotate(cluster, broken)
     claim = cluster.claim()
     for _ in range(4):
@@ -97,7 +97,7 @@ def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight
     said = locked(cluster)
     assert said.reason == "LockUnreadable"
     assert next(iter(broken)) in said.message
-    warned = [entry for entry in cluster.said if entry.reason == "LockUnreadable"]
+    warned = [entry for entry in cluster.reported if entry.reason == "LockUnreadable"]
     assert len(warned) == 1
     assert warned[0].type == "Warning"
     cluster.until("on", lambda: cluster.commands() == ["on"], within=40)
@@ -109,7 +109,7 @@ def test_a_lock_that_cannot_be_read_holds_a_boot_one_window_from_its_first_sight
 def test_a_lock_of_next_year_counts_from_its_first_sight(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-down", 300, "firmware-flow/0")
+    add_foreign_lock(cluster, "scale-down", 300, "firmware-flow/0")
     ahead = format_time(cluster.clock.now() + timedelta(days=365))
     annotate(cluster, {names.ANNOTATION_LOCK_TIMESTAMP: ahead})
     cluster.claim()
@@ -123,9 +123,9 @@ def test_a_lock_of_next_year_counts_from_its_first_sight(cluster):
 def test_a_lock_without_an_end_holds_a_day_and_says_until_when(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-down", 1e12, "firmware-flow/0")
+    add_foreign_lock(cluster, "scale-down", 1e12, "firmware-flow/0")
     until = format_time(cluster.clock.now() + timedelta(days=1))
-    cluster.claim_by_hand("by-hand")
+    cluster.create_manual_claim("by-hand")
     cluster.run(86000)
     assert cluster.commands() == []
     assert f"until {until}" in locked(cluster).message
@@ -139,7 +139,7 @@ def test_nonsense_that_somebody_writes_every_minute_does_not_hold_a_slot_for_eve
     cluster.run(1)
     claim = cluster.claim()
     for minute in range(9):
-        lock(cluster, "firmware", 300, "firmware-flow/0")
+        add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
         annotate(cluster, {names.ANNOTATION_LOCK_TIMESTAMP: f"minute {minute}"})
         cluster.run(60)
     assert cluster.commands() == ["on"]
@@ -151,7 +151,7 @@ def test_nonsense_that_somebody_writes_every_minute_does_not_hold_a_slot_for_eve
 def test_a_lock_on_a_slot_at_rest_is_written_about_once_and_cleared_when_it_is_over(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "firmware", 300, "firmware-flow/0")
+    add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
     annotate(cluster, {names.ANNOTATION_LOCK_TIMEOUT: "5m"})
     since = cluster.plane.server.store.revision
     cluster.run(290)
@@ -167,13 +167,13 @@ class TestAClaimThatALockHeld:
     def test_ends_with_the_lock_as_its_reason_and_is_no_failed_boot(self, cluster):
         cluster.machine()
         cluster.run(1)
-        lock(cluster, "scale-down", 7200, "firmware-flow/0")
+        add_foreign_lock(cluster, "scale-down", 7200, "firmware-flow/0")
         for _ in range(4):
             claim = cluster.claim()
             cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed", within=1000)
             assert cluster.reason(claim) == "SlotLocked"
-            assert "firmware-flow/0" in cluster.fresh(claim).status.message
-            assert cluster.fresh(claim).status.attempt == 1
+            assert "firmware-flow/0" in cluster.refetch(claim).status.message
+            assert cluster.refetch(claim).status.attempt == 1
             cluster.run(1)
             last = cluster.slot().status.last_claim
             assert (last.reason, last.attempt, last.streak_at) == ("SlotLocked", 0, None)
@@ -184,22 +184,22 @@ class TestAClaimThatALockHeld:
     def test_until_too_late_ends_so_too(self, cluster):
         cluster.machine(boot_seconds=400)
         cluster.run(1)
-        lock(cluster, "scale-down", 600, "firmware-flow/0")
+        add_foreign_lock(cluster, "scale-down", 600, "firmware-flow/0")
         claim = cluster.claim()
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
         assert cluster.reason(claim) == "SlotLocked"
-        assert "firmware-flow/0" in cluster.fresh(claim).status.message
-        cluster.until("free", lambda: at_rest(cluster), within=1800)
+        assert "firmware-flow/0" in cluster.refetch(claim).status.message
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=1800)
         assert cluster.commands() == ["on", "off"]
         assert cluster.slot().status.last_claim.streak_at is None
 
     @pytest.mark.slow
     def test_for_a_moment_and_whose_machine_then_failed_is_a_failed_boot(self, cluster):
         cluster.machine()
-        cluster.behave("m", join_refused=True)
+        cluster.set_behaviour("m", join_refused=True)
         cluster.script("on", "m", seconds=250)
         cluster.run(1)
-        lock(cluster, "scale-down", 5, "firmware-flow/0")
+        add_foreign_lock(cluster, "scale-down", 5, "firmware-flow/0")
         claim = cluster.claim()
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
         assert cluster.reason(claim) == "ReadinessGateTimeout"
@@ -213,14 +213,14 @@ class TestAShutdown:
     def test_is_held_up_by_a_foreign_lock_and_says_so(self, cluster):
         cluster.machine()
         claim = cluster.ready()
-        lock(cluster, "scale-up", 300, "firmware-flow/0")
-        cluster.unclaim(claim)
+        add_foreign_lock(cluster, "scale-up", 300, "firmware-flow/0")
+        cluster.delete_claim(claim)
         cluster.run(280)
         assert cluster.commands() == ["on"]
         assert not cluster.node().spec.unschedulable
         assert "firmware-flow/0" in locked(cluster).message
-        assert cluster.condition(cluster.fresh(claim), ClaimCondition.LOCKED)
-        cluster.until("free", lambda: at_rest(cluster), within=600)
+        assert cluster.condition(cluster.refetch(claim), ClaimCondition.LOCKED)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=600)
         assert cluster.commands() == ["on", "off"]
         assert locked(cluster) is None
 
@@ -230,14 +230,14 @@ class TestAShutdown:
         cluster.machine()
         claim = cluster.ready()
         cluster.pod("stays", labels={"app": "stays"})
-        cluster.budget("stays", {"app": "stays"})
-        cluster.unclaim(claim)
+        cluster.create_pdb("stays", {"app": "stays"})
+        cluster.delete_claim(claim)
         cluster.until("drains", lambda: cluster.node().spec.unschedulable, within=60)
-        lock(cluster, "firmware", 300, "firmware-flow/0")
+        add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
         cluster.run(60)
         assert "firmware-flow/0" in locked(cluster).message
         assert cluster.commands() == ["on"]
-        cluster.until("free", lambda: at_rest(cluster), within=2400)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=2400)
         assert cluster.commands() == ["on", "off"]
 
 
@@ -265,7 +265,7 @@ class TestAnUpgradeFromTheFormerFormat:
         cluster.machine()
         cluster.run(1)
         cluster.kill()
-        lock(cluster, "scale-up", 300, "manager-1/1")
+        add_foreign_lock(cluster, "scale-up", 300, "manager-1/1")
         cluster.start()
         claim = cluster.claim()
         cluster.run(290)
@@ -280,13 +280,13 @@ class TestAnUpgradeFromTheFormerFormat:
         cluster.machine()
         claim = cluster.ready()
         cluster.script("off", "m", seconds=60)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("locked", lambda: marks(cluster), within=60, step=0.1)
         cluster.run(after)
         cluster.kill()
         self.former(cluster)
         cluster.start()
-        cluster.until("free", lambda: at_rest(cluster), within=1200)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
         assert cluster.commands() == ["on", "off"]
         cluster.run(400)
         assert marks(cluster) == set()
@@ -314,8 +314,8 @@ def test_a_lease_that_was_made_anew_costs_one_lock_window_and_no_second_command(
     cluster.start()
     cluster.operator.leadership.lease_uid = "the-lease-that-was-made-anew"
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster), within=1200)
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
 
 
@@ -326,14 +326,14 @@ def test_without_an_election_a_restart_waits_out_its_own_former_lock(cluster):
     claim = cluster.ready()
     cluster.group(drain={"timeout": "10m"})
     cluster.pod("stays", labels={"app": "stays"})
-    cluster.budget("stays", {"app": "stays"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("stays", {"app": "stays"})
+    cluster.delete_claim(claim)
     cluster.until("drains", lambda: cluster.node().spec.unschedulable, within=60)
     cluster.restart()
     cluster.operator.leadership.lease_uid = ""
     cluster.run(30)
     assert locked(cluster)
-    cluster.until("free", lambda: at_rest(cluster), within=1800)
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=1800)
     assert cluster.commands() == ["on", "off"]
 
 
@@ -346,42 +346,42 @@ class TestWaitsThatWereEventsOnly:
     def test_a_taken_job_name_stands_on_slot_and_claim_while_it_is_taken(self, cluster):
         cluster.machine()
         cluster.run(1)
-        claim = cluster.claim_by_hand("mine")
+        claim = cluster.create_manual_claim("mine")
         foreign_job(cluster, "mine-startup")
         cluster.until("waits", lambda: self.waiting(cluster) == "JobNameTaken", within=60)
-        assert cluster.condition(cluster.fresh(claim), ClaimCondition.WAITING)
+        assert cluster.condition(cluster.refetch(claim), ClaimCondition.WAITING)
         cluster.client.delete(Job, "mine-startup", "lab")
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
         assert self.waiting(cluster) == ""
-        assert cluster.fresh(claim).condition(ClaimCondition.WAITING).status == "False"
+        assert cluster.refetch(claim).condition(ClaimCondition.WAITING).status == "False"
 
     @pytest.mark.requirement("FIELD-174")
     def test_a_taken_job_name_drains_nothing(self, cluster):
         cluster.machine()
         claim = cluster.ready()
         foreign_job(cluster, "m-shutdown-1")
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("waits", lambda: self.waiting(cluster) == "JobNameTaken", within=60)
         cluster.run(60)
         assert not cluster.node().spec.unschedulable
         assert marks(cluster) == set()
         cluster.client.delete(Job, "m-shutdown-1", "lab")
-        cluster.until("free", lambda: at_rest(cluster), within=300)
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=300)
         assert cluster.commands() == ["on", "off"]
 
     def test_a_machine_that_is_on_and_was_never_used_says_when_it_goes_off(self, cluster):
         cluster.machine(boot_seconds=5)
-        cluster.in_loop(cluster.at("m").press_button)
+        cluster.call_in_loop(cluster.at("m").press_button)
         cluster.until("seen", lambda: self.waiting(cluster) == "NeverUsed", within=120)
 
     @pytest.mark.slow
     def test_a_machine_that_was_on_before_it_was_asked_for_says_until_when_it_is_watched(self, cluster):
         cluster.machine(boot_seconds=5)
         claim = cluster.ready()
-        cluster.unclaim(claim)
-        cluster.until("free", lambda: at_rest(cluster))
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
         cluster.kill()
-        cluster.in_loop(cluster.at("m").press_button)
+        cluster.call_in_loop(cluster.at("m").press_button)
         cluster.run(60)
         claim = cluster.claim(call=Call.MANUAL)
         cluster.start()
@@ -396,7 +396,7 @@ class TestWaitsThatWereEventsOnly:
         until = format_time(cluster.clock.now() + timedelta(minutes=10))
         annotate(cluster, {names.ANNOTATION_RETURN_UNTIL: until})
         cluster.kill()
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         metadata = {"finalizers": None}
         cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": metadata}))
         cluster.start()

@@ -3,7 +3,7 @@
 from datetime import timedelta
 
 import pytest
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -20,7 +20,7 @@ def annotate(cluster, **marks):
 
 
 def told(cluster, mark):
-    return [entry for entry in cluster.said if entry.reason == "AnnotationUnreadable" and mark in entry.message]
+    return [entry for entry in cluster.reported if entry.reason == "AnnotationUnreadable" and mark in entry.message]
 
 
 def made(cluster):
@@ -35,8 +35,8 @@ def test_no_name_of_a_shutdown_job_is_used_twice_whatever_becomes_of_the_number(
     for _ in range(2):
         claim = cluster.ready()
         annotate(cluster, shutdown_seq=text)
-        cluster.unclaim(claim)
-        cluster.until("free", lambda: at_rest(cluster))
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
         annotate(cluster, shutdown_seq=text)
         cluster.run(5)
     shutdowns = [name for name in made(cluster) if "shutdown" in name]
@@ -51,18 +51,18 @@ def test_a_shutdown_that_runs_is_not_asked_for_again_when_its_ledger_is_spoilt(c
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", seconds=60)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("runs", lambda: "m-shutdown-1" in made(cluster), within=120)
     annotate(cluster, shutdown_ledger=text)
     cluster.restart()
-    cluster.until("free", lambda: at_rest(cluster), within=1200)
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
     assert len(told(cluster, names.ANNOTATION_SHUTDOWN_LEDGER)) == 1
 
 
 def test_a_machine_that_was_just_told_to_go_is_not_told_again_when_job_and_ledger_are_gone(cluster):
     cluster.machine(stop_seconds=60.0)
-    cluster.unclaim(cluster.ready())
+    cluster.delete_claim(cluster.ready())
     cluster.until("told", lambda: cluster.commands() == ["on", "off"], within=120, step=0.2)
     cluster.kill()
     cluster.run(2)
@@ -73,7 +73,7 @@ def test_a_machine_that_was_just_told_to_go_is_not_told_again_when_job_and_ledge
     cluster.run(110)
     assert cluster.commands() == ["on", "off"]
     assert len(told(cluster, names.ANNOTATION_SHUTDOWN_LEDGER)) == 1
-    cluster.until("free", lambda: at_rest(cluster, by_us=False), within=1200)
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=1200)
 
 
 @pytest.mark.slow
@@ -83,7 +83,7 @@ def test_spoiling_the_ledger_buys_no_further_shutdowns_of_a_machine_that_stays_o
     claim = cluster.ready()
     cluster.script("off", "m", sends=0)
     cluster.kill()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.start()
     for _ in range(20):
@@ -99,7 +99,7 @@ def test_a_machine_that_was_given_back_gets_its_grace_when_the_end_of_it_cannot_
     cluster.machine()
     claim = cluster.ready()
     cluster.kill()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     text = format_time(cluster.clock.now() + timedelta(days=365)) if text == "far" else text
     annotate(cluster, return_until=text)

@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api.crd import DEFINITIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.cli.kinds import CustomResourceDefinition
+from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -40,11 +40,11 @@ def test_a_slot_of_a_newer_version_says_so_counts_as_on_and_is_left_as_it_is(clu
     cluster.machine()
     cluster.machine("dark")
     claim = cluster.ready()
-    known = cluster.slot().spec.to_replacement()
+    known = cluster.slot().spec.to_replacement_patch()
     for name in ("m", "dark"):
         declare(cluster, name, spec)
     cluster.restart()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.client.delete(Node, "m", "lab")
     cluster.run(300)
 
@@ -81,7 +81,7 @@ def test_claims_reclaims_and_schedules_of_a_newer_version_keep_their_machines_un
     veto = {"metadata": {"name": "held"}, "spec": {"slotRef": {"name": "held"}, "source": "Doorbell"}}
     cluster.client.create_json(NodeReclaim, veto, "lab")
     cluster.machine("found", on=True)
-    claims["found"] = cluster.claim_by_hand("wish", "found", call="Forecast", deadlineAt="2026-03-04T09:03:00Z")
+    claims["found"] = cluster.create_manual_claim("wish", "found", call="Forecast", deadlineAt="2026-03-04T09:03:00Z")
     for name, spec in (("call", {"call": "Forecast"}), ("time", {"expiresAt": "sunset"})):
         cluster.client.patch(NodeClaim, claims[name].name, "lab", MergePatch({"spec": spec}))
     cluster.client.patch_status(claims["phase"], {"phase": "resting"})
@@ -101,7 +101,7 @@ def test_claims_reclaims_and_schedules_of_a_newer_version_keep_their_machines_un
     assert cluster.raw(Node.resource.group, "nodeclaims", claims["phase"].name)["status"]["phase"] == "resting"
 
     for claim in claims.values():
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.client.delete(NodeReclaim, "held", "lab")
     cluster.schedule(killSwitch=True)
     cluster.until("all are off", lambda: all(cluster.power(name) == "off" for name in everyone), step=10)

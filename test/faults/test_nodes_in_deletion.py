@@ -22,10 +22,10 @@ def leftover(cluster):
     cluster.machine()
     claim = cluster.ready()
     keep(cluster, FOREIGN)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(300)
-    assert cluster.node().marked
+    assert cluster.node().deleting
 
 
 @pytest.mark.slow
@@ -35,17 +35,17 @@ def test_a_machine_whose_old_node_object_lingers_is_not_switched_on_and_boots_on
     claim = cluster.claim()
     cluster.run(400)
     assert cluster.phase(claim) == "pending"
-    assert not cluster.fresh(claim).committed
+    assert not cluster.refetch(claim).committed
     assert cluster.commands() == ["on", "off"]
     assert (usable(cluster).status, usable(cluster).reason) == ("False", "NodeBeingDeleted")
     assert FOREIGN in usable(cluster).message
     assert "StaleNodeDeleted" not in cluster.reasons("m")
-    said = [entry.message for entry in cluster.said if entry.reason == "ScaleUpDeferred"]
+    said = [entry.message for entry in cluster.reported if entry.reason == "ScaleUpDeferred"]
     assert said
     assert all(FOREIGN in message for message in said)
     keep(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
-    assert not cluster.node().marked
+    assert not cluster.node().deleting
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on", "off", "on"]
@@ -67,9 +67,9 @@ def test_a_claim_that_waits_for_an_old_node_object_ends_at_its_deadline_and_says
     claim = cluster.claim()
     cluster.until("it ends", lambda: cluster.phase(claim) == "failed", within=1200)
     assert cluster.reason(claim) == "DeadlineExceeded"
-    assert FOREIGN in cluster.fresh(claim).status.message
+    assert FOREIGN in cluster.refetch(claim).status.message
     assert cluster.commands() == ["on", "off"]
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(120)
     assert cluster.commands() == ["on", "off"]
 
@@ -79,12 +79,12 @@ def test_an_accepted_delete_of_a_stale_node_is_told_as_that_and_not_as_a_deletio
     cluster.machine()
     first = cluster.ready()
     keep(cluster, FOREIGN)
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("over", lambda: cluster.phase(first) == "failed", within=3600)
     cluster.run(300)
     second = cluster.claim()
-    cluster.until("asked to go", lambda: cluster.node().marked, within=120)
-    assert any(entry.reason == "NodeDeletionWaits" and FOREIGN in entry.message for entry in cluster.said)
+    cluster.until("asked to go", lambda: cluster.node().deleting, within=120)
+    assert any(entry.reason == "NodeDeletionWaits" and FOREIGN in entry.message for entry in cluster.reported)
     assert "StaleNodeDeleted" not in cluster.reasons()
     keep(cluster)
     cluster.until("ready", lambda: cluster.phase(second) == "ready", within=300)
@@ -105,13 +105,13 @@ def test_a_node_that_is_deleted_under_a_boot_is_not_ready_while_it_goes(cluster,
     if ends == "stays":
         cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
         assert cluster.reason(claim) == "ReadinessGateTimeout"
-        assert FOREIGN in cluster.fresh(claim).status.message
+        assert FOREIGN in cluster.refetch(claim).status.message
         cluster.until("off", lambda: cluster.power() == "off", within=900)
         return
     keep(cluster)
-    cluster.in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.at("m").reboot)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
-    assert not cluster.node().marked
+    assert not cluster.node().deleting
     assert cluster.commands() == ["on"]
 
 
@@ -126,7 +126,7 @@ def test_a_node_that_is_deleted_under_a_ready_claim_is_reported_and_its_machine_
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "booting"
     assert usable(cluster).reason == "NodeBeingDeleted"
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off"]
     assert cluster.power() == "off"
@@ -139,5 +139,5 @@ def test_a_slot_whose_old_node_object_lingers_is_offered_after_all_others_and_is
     cluster.run(5)
     for chosen in ("z", "m"):
         assert cluster.increase()
-        assert chosen in [claim.slot_name for claim in cluster.claims() if claim.live]
+        assert chosen in [claim.slot_name for claim in cluster.claims() if claim.active]
     assert not cluster.increase()

@@ -4,7 +4,7 @@ Only silence is a machine that may be gone. A living one that nobody wants any m
 """
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Group, GroupCondition, Node
@@ -20,9 +20,9 @@ def says(cluster, ready, machine="m", message=WHY):
     """The kubelet's word from now on, and posted now."""
     agent = cluster.at(machine).kubelet.agent
     if ready:
-        cluster.in_loop(lambda: agent.set_ready(ready=True))
+        cluster.call_in_loop(lambda: agent.set_ready(ready=True))
     else:
-        cluster.in_loop(lambda: agent.set_ready(ready=False, reason="KubeletNotReady", message=message))
+        cluster.call_in_loop(lambda: agent.set_ready(ready=False, reason="KubeletNotReady", message=message))
     wanted = "True" if ready else "False"
     cluster.until("posted", lambda: cluster.node(machine).condition("Ready").status == wanted, step=0.5)
 
@@ -32,7 +32,7 @@ def said(obj, kind):
 
 
 def texts(cluster, claim, machine="m"):
-    objects = [cluster.slot(machine), cluster.fresh(claim)]
+    objects = [cluster.slot(machine), cluster.refetch(claim)]
     return [f"{e.type} {e.status} {e.reason}: {e.message}" for o in objects for e in o.status.conditions]
 
 
@@ -53,7 +53,7 @@ def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at
     claim = cluster.ready()
     says(cluster, ready=False)
     cluster.run(0.1)
-    for obj in (cluster.slot(), cluster.fresh(claim)):
+    for obj in (cluster.slot(), cluster.refetch(claim)):
         assert said(obj, "KubeletAlive").message == f"on, not usable: KubeletNotReady: {WHY}"
         assert said(obj, "KubeletAlive").reason == "OnNotReady"
     assert said(cluster.slot(), "Usable").message == f"on, not usable: KubeletNotReady: {WHY}"
@@ -61,12 +61,12 @@ def test_a_wanted_machine_that_is_not_ready_for_an_hour_stays_on_and_says_why_at
         cluster.run(60)
         assert cluster.phase(claim) == "ready"
         assert not [text for text in texts(cluster, claim) if "silent" in text or " off" in text], texts(cluster, claim)
-    assert cluster.condition(cluster.fresh(claim), "MachineObservedOff") is None
+    assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
     assert cluster.commands() == ["on"]
     says(cluster, ready=True)
     cluster.run(1)
     assert cluster.condition(cluster.slot(), "KubeletAlive") is None
-    assert cluster.condition(cluster.fresh(claim), "KubeletAlive") is None
+    assert cluster.condition(cluster.refetch(claim), "KubeletAlive") is None
     assert cluster.slot().status.phase == "ready"
 
 
@@ -80,13 +80,13 @@ def test_a_machine_that_is_withdrawn_while_it_is_not_ready_is_cordoned_and_drain
     cluster.run(waited)
     cluster.pod("app")
     before = len(cluster.writes())
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     made = [str(write) for write in cluster.writes()[before:]]
     evicted = next(at for at, line in enumerate(made) if "eviction" in line and "app" in line)
     commanded = next(at for at, line in enumerate(made) if "shutdown" in line and "jobs" in line)
     assert evicted < commanded, made
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -95,11 +95,11 @@ def test_a_budget_keeps_the_pods_of_a_withdrawn_machine_that_is_not_ready_until_
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("never", {"app": "app"})
+    cluster.create_pdb("never", {"app": "app"})
     says(cluster, ready=False)
     withdrawn = cluster.seconds
-    cluster.unclaim(claim)
-    cluster.until("told to stop", lambda: commands_of_jobs(cluster) == ["on", "off"])
+    cluster.delete_claim(claim)
+    cluster.until("told to stop", lambda: job_commands(cluster) == ["on", "off"])
     assert cluster.seconds - withdrawn >= 300
 
 
@@ -110,17 +110,17 @@ def test_a_kubelet_that_falls_silent_after_an_hour_of_not_ready_has_a_whole_grac
     claim = cluster.ready()
     says(cluster, ready=False)
     cluster.run(3600)
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cut = cluster.seconds
-    cluster.until("silent", lambda: cluster.condition(cluster.fresh(claim), "MachineObservedOff"))
+    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     seen = cluster.seconds
     assert 35 <= seen - cut <= 60
-    assert "silent" in said(cluster.fresh(claim), "MachineObservedOff").message
+    assert "silent" in said(cluster.refetch(claim), "MachineObservedOff").message
     cluster.until("gone", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     assert cluster.seconds - seen >= cluster.settings.boot_window()
     assert cluster.seconds - seen <= cluster.settings.boot_window() + 60
-    assert "off, hung or cut off" in cluster.fresh(claim).status.message
+    assert "off, hung or cut off" in cluster.refetch(claim).status.message
 
 
 @pytest.mark.slow
@@ -129,13 +129,15 @@ def test_each_sign_of_life_of_a_flapping_kubelet_ends_the_grace(cluster):
     cluster.machine()
     claim = cluster.ready()
     for round_ in range(4):
-        cluster.behave("m", kubelet_hung=True)
-        cluster.until("silent", lambda: cluster.condition(cluster.fresh(claim), "MachineObservedOff"))
+        cluster.set_behaviour("m", kubelet_hung=True)
+        cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
         cluster.run(600)
-        cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
-        cluster.behave("m", kubelet_hung=False)
-        cluster.until("it speaks", lambda: not cluster.condition(cluster.fresh(claim), "MachineObservedOff"), within=90)
-        assert said(cluster.fresh(claim), "MachineObservedOff").reason == "KubeletSpeaks"
+        cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
+        cluster.set_behaviour("m", kubelet_hung=False)
+        cluster.until(
+            "it speaks", lambda: not cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=90
+        )
+        assert said(cluster.refetch(claim), "MachineObservedOff").reason == "KubeletSpeaks"
         if round_ % 2:
             says(cluster, ready=True)
     cluster.run(1200)
@@ -152,8 +154,8 @@ def test_a_restart_of_the_manager_neither_resets_nor_shortens_nor_lengthens_the_
     cluster.machine()
     claim = cluster.ready()
     says(cluster, ready=False)
-    cluster.in_loop(cluster.at("m").cut_power)
-    cluster.until("silent", lambda: cluster.condition(cluster.fresh(claim), "MachineObservedOff"))
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     seen = cluster.seconds
     for _ in range(restarts):
         cluster.run(100)
@@ -171,14 +173,14 @@ def test_a_lease_that_stopped_is_silence_though_the_node_still_says_not_ready(cl
     claim = cluster.ready()
     says(cluster, ready=False)
     cluster.run(60)
-    cluster.in_loop(cluster.at("m").cut_power)
-    cluster.until("silent", lambda: cluster.condition(cluster.fresh(claim), "MachineObservedOff"), within=120)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=120)
     seen = cluster.seconds
     cluster.run(600)
     if restarted:
         cluster.restart()
         cluster.run(1)
-        assert cluster.condition(cluster.fresh(claim), "MachineObservedOff"), "one look proves nothing"
+        assert cluster.condition(cluster.refetch(claim), "MachineObservedOff"), "one look proves nothing"
     cluster.until("gone", lambda: cluster.phase(claim) == "failed")
     assert cluster.settings.boot_window() <= cluster.seconds - seen <= cluster.settings.boot_window() + 31
     assert cluster.node().condition("Ready").status == "False"
@@ -190,7 +192,7 @@ def test_a_lease_that_goes_on_is_a_kubelet_that_lives_though_its_status_does_not
     cluster.machine()
     claim = cluster.ready()
     node = cluster.node()
-    cluster.in_loop(lambda: _mute(cluster))
+    cluster.call_in_loop(lambda: _mute(cluster))
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown", "message": "stopped posting"}
     cluster.client.patch(
         CoreNode, node.name, None, MergePatch({"status": {"conditions": [unknown]}}), subresource="status"
@@ -198,12 +200,12 @@ def test_a_lease_that_goes_on_is_a_kubelet_that_lives_though_its_status_does_not
     cluster.until("it is alive", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
     cluster.run(3600)
     assert cluster.phase(claim) == "ready"
-    assert "no status of it arrives" in said(cluster.fresh(claim), "KubeletAlive").message
+    assert "no status of it arrives" in said(cluster.refetch(claim), "KubeletAlive").message
     cluster.pod("app")
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     assert any("eviction" in str(write) for write in cluster.writes())
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 def _mute(cluster):
@@ -217,7 +219,7 @@ def _mute(cluster):
 def test_a_node_without_any_ready_condition_is_neither_silent_nor_alive_until_its_lease_says_so(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(lambda: _mute(cluster))
+    cluster.call_in_loop(lambda: _mute(cluster))
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"status": {"conditions": None}}), subresource="status")
     cluster.run(0.1)
     assert said(cluster.slot(), "Observed").reason == "Unknown"
@@ -234,26 +236,26 @@ def test_a_node_object_that_was_deleted_under_its_machine_ends_the_claim_and_swi
     cluster.client.delete(CoreNode, "node-m", None)
     cluster.run(1)
     assert said(cluster.slot(), "Observed").reason == "NoNode"
-    assert said(cluster.fresh(claim), "MachineObservedOff").message == "no node node-m is registered"
+    assert said(cluster.refetch(claim), "MachineObservedOff").message == "no node node-m is registered"
     cluster.until("gone", lambda: cluster.phase(claim) != "ready")
     assert cluster.reason(claim) == "MachineGone"
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
 def test_a_machine_that_is_cut_off_from_the_network_is_silent_and_is_itself_again_when_the_cable_is_back(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", kubelet_hung=True)
-    cluster.until("silent", lambda: cluster.condition(cluster.fresh(claim), "MachineObservedOff"))
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     assert said(cluster.slot(), "Usable").message == (
         "node node-m is silent (NodeStatusUnknown): its machine is off, hung or cut off"
     )
     cluster.run(600)
-    cluster.behave("m", kubelet_hung=False)
+    cluster.set_behaviour("m", kubelet_hung=False)
     cluster.until("back", lambda: cluster.slot().status.phase == "ready", within=60)
-    assert cluster.condition(cluster.fresh(claim), "MachineObservedOff") is None
+    assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
     assert cluster.phase(claim) == "ready"
 
 
@@ -285,7 +287,7 @@ def test_a_message_that_counts_seconds_is_not_written_each_time(cluster):
         str(w) for w in cluster.writes()[before:] if w.resource.endswith(("nodeclaims", "infra.homecluster.dev/nodes"))
     ]
     assert ours == []
-    assert "3m1s" in said(cluster.fresh(claim), "KubeletAlive").message
+    assert "3m1s" in said(cluster.refetch(claim), "KubeletAlive").message
 
 
 @pytest.mark.slow
@@ -296,7 +298,7 @@ def test_a_machine_at_rest_is_asked_nothing(cluster):
     cluster.machine("rests")
     cluster.ready("serves")
     gone = cluster.ready("rests")
-    cluster.unclaim(gone)
+    cluster.delete_claim(gone)
     cluster.until("gone", lambda: cluster.phase(gone) == "gone")
     cluster.run(1000)
     asked = []
@@ -315,7 +317,7 @@ def test_a_lease_somebody_deleted_is_silence_only_when_it_stays_away(cluster):
         cluster.client.delete(Lease, "node-m", "kube-node-lease")
         cluster.run(120)
     assert cluster.phase(claim) == "ready"
-    assert cluster.condition(cluster.fresh(claim), "MachineObservedOff") is None
+    assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
 
 
 @pytest.mark.slow
@@ -323,12 +325,12 @@ def test_the_slot_of_a_withdrawn_machine_that_is_not_ready_reports_draining_and_
     cluster.machine(stop_seconds=30, announce_shutdown=True)
     claim = cluster.ready()
     says(cluster, ready=False)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     while cluster.power() != "off":
         cluster.run(1)
         assert cluster.slot().status.phase == "draining"
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -336,25 +338,25 @@ def test_the_slot_of_a_withdrawn_machine_that_is_not_ready_reports_draining_and_
 def test_a_slot_that_is_claimed_again_while_its_machine_announces_its_end_waits_until_it_is_off(cluster):
     cluster.machine(stop_seconds=40, announce_shutdown=True)
     first = cluster.ready()
-    cluster.unclaim(first)
-    cluster.until("told to stop", lambda: commands_of_jobs(cluster) == ["on", "off"], step=0.2)
+    cluster.delete_claim(first)
+    cluster.until("told to stop", lambda: job_commands(cluster) == ["on", "off"], step=0.2)
     cluster.run(3)
-    second = cluster.claim_by_hand("again")
+    second = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
     entries = [entry.result for entry in cluster.room.ledger.entries("m")]
     assert entries == ["accepted"] * 3
-    assert cluster.fresh(second).status.attempt == 1
+    assert cluster.refetch(second).status.attempt == 1
 
 
 @pytest.mark.slow
 def test_an_unwanted_machine_that_only_ever_said_not_ready_is_emptied_and_switched_off(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
-    cluster.in_loop(cluster.at("m").press_button)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
     cluster.until("it joined", lambda: cluster.node() is not None, step=0.2)
-    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
-    cluster.until("off again", lambda: at_rest(cluster), within=900)
-    assert commands_of_jobs(cluster) == ["on", "off", "off"]
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
+    cluster.until("off again", lambda: is_off_and_idle(cluster), within=900)
+    assert job_commands(cluster) == ["on", "off", "off"]
     assert cluster.get(Node, "m").status.phase == "off"

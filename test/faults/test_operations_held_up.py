@@ -3,9 +3,9 @@
 from datetime import timedelta
 
 import pytest
-from virtual.locks import lock
-from virtual.operator import Died
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.faults
 
 
 def press(cluster):
-    cluster.in_loop(lambda: cluster.at("m").press_button() and None)
+    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
 
 
 def made(cluster, kind):
@@ -37,17 +37,17 @@ def test_a_refused_lock_leaves_nothing_behind_but_a_word_and_the_operation_begin
     cluster.machine()
     cluster.run(1)
     claim = cluster.ready() if operation == "shutdown" else None
-    lock(cluster, "scale-up" if operation == "shutdown" else "scale-down", 120)
+    add_foreign_lock(cluster, "scale-up" if operation == "shutdown" else "scale-down", 120)
     since = cluster.plane.server.store.revision
     if operation == "shutdown":
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     else:
         claim = cluster.claim()
     cluster.run(118)
     written = [write for write in cluster.writes(since) if ":manager" in write.user and write.subresource != "status"]
     written = [write for write in written if write.resource != "groups"]  # The pool stays while claims name its slots.
     assert [str(write) for write in written] == []
-    assert not cluster.fresh(claim).committed or operation == "shutdown"
+    assert not cluster.refetch(claim).committed or operation == "shutdown"
     assert cluster.node() is None or not cluster.node().spec.unschedulable
     said = events.SCALE_DOWN_DEFERRED if operation == "shutdown" else events.SCALE_UP_DEFERRED
     assert said in cluster.reasons("m")
@@ -70,7 +70,7 @@ class Death:
     def _strike(self, method, target, body):
         if not self.struck and self._looked_for(method, target, body):
             self.struck = True
-            raise Died
+            raise OperatorKilled
 
 
 @pytest.mark.requirement("CLAIM-122")
@@ -84,7 +84,7 @@ def test_a_job_that_waits_for_its_release_too_long_is_overdue_from_its_creation(
     (job,) = cluster.jobs()
     assert job.suspended
     cluster.kill()
-    lock(cluster, "scale-down", 3600)
+    add_foreign_lock(cluster, "scale-down", 3600)
     cluster.client.patch(
         type(claim),
         claim.name,
@@ -97,7 +97,7 @@ def test_a_job_that_waits_for_its_release_too_long_is_overdue_from_its_creation(
     assert cluster.phase(claim) == "booting"
     cluster.run(60)
     assert (cluster.phase(claim), cluster.reason(claim)) == ("failed", "StartupJobTimeout")
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 @pytest.mark.slow
@@ -106,12 +106,12 @@ def test_an_attempt_that_was_counted_before_a_death_is_not_counted_again(cluster
     cluster.machine(boot_seconds=10)
     claim = cluster.ready()
     death = Death(cluster, lambda method, _, body: method == "PATCH" and b'"shutdownAttempts":1' in body)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("dead", lambda: death.struck, step=0.1)
     cluster.restart()
     cluster.until("asked", lambda: cluster.commands() == ["on", "off"])
     assert made(cluster, "shutdown") == ["m-shutdown-1"]
-    assert cluster.fresh(claim).status.shutdown_attempts == 1
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
 
 
 @pytest.mark.requirement("CLAIM-123")
@@ -140,14 +140,14 @@ def test_a_job_that_is_about_to_fail_counts_as_failed_half_a_minute_later(cluste
 def test_without_its_group_a_slots_claims_still_expire_supersede_each_other_and_vanish(cluster):
     cluster.machine(group="absent")
     deadline = format_time(cluster.clock.now() + timedelta(seconds=300))
-    old = cluster.claim_by_hand("old", group="absent")
+    old = cluster.create_manual_claim("old", group="absent")
     cluster.run(2)
-    late = cluster.claim_by_hand("late", group="absent", deadlineAt=deadline)
+    late = cluster.create_manual_claim("late", group="absent", deadlineAt=deadline)
     cluster.run(5)
     assert cluster.reason(old) == "Superseded"
     cluster.run(300)
     assert cluster.reason(late) == "DeadlineExceeded"
-    brief = cluster.claim_by_hand("brief", group="absent")
+    brief = cluster.create_manual_claim("brief", group="absent")
     cluster.run(5)
     cluster.client.delete(type(brief), "brief", "lab")
     assert cluster.phase(brief) == "gone"
@@ -163,8 +163,8 @@ def test_a_machine_in_its_owners_hands_is_reported_so_and_left_alone_with_or_wit
     for name in "ab":
         body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}, "source": "Manual"}}
         cluster.client.create_json(NodeReclaim, body, "lab")
-    cluster.in_loop(lambda: cluster.at("b").press_button() and None)
-    claim = cluster.claim_by_hand("mine", "a")
+    cluster.call_in_loop(lambda: cluster.at("b").press_button() and None)
+    claim = cluster.create_manual_claim("mine", "a")
     cluster.run(900)
     assert cluster.reason(claim) == "EmergencyReclaim", "also one that was made later"
     assert [cluster.slot(name).status.phase for name in "ab"] == ["reclaimed", "reclaimed"]
@@ -184,12 +184,12 @@ def test_shutdowns_that_nobody_claimed_for_are_counted_on_the_slot_until_the_mac
     cluster.until("spent", lambda: "ShutdownAttemptLimitReached" in cluster.reasons("m"), step=5)
     assert len(made(cluster, "shutdown")) == 3
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
-    spent, passes = cluster.clock.now(), cluster.operator.passes["slot"]
+    spent, passes = cluster.clock.now(), cluster.operator.reconcile_counts["slot"]
     cluster.run(cluster.settings.shutdown_pause - 200)
     assert len(made(cluster, "shutdown")) == 3
-    assert cluster.operator.passes["slot"] - passes < 40, "a pause is no busy loop"
+    assert cluster.operator.reconcile_counts["slot"] - passes < 40, "a pause is no busy loop"
     cluster.scripts.scripts.clear()
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     assert cluster.clock.now() - spent >= timedelta(seconds=cluster.settings.shutdown_pause - 200)
     assert len(made(cluster, "shutdown")) == 4
     assert '"attempts"' not in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
@@ -201,18 +201,18 @@ def test_shutdowns_that_nobody_claimed_for_are_counted_on_the_slot_until_the_mac
 def test_a_machine_that_keeps_coming_back_is_switched_off_six_times_an_hour_and_no_more(cluster):
     """Over all claims of the slot, and whoever switches it on."""
     cluster.machine(boot_seconds=10, stop_seconds=1)
-    cluster.unclaim(cluster.ready())
+    cluster.delete_claim(cluster.ready())
     while not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING):
         assert cluster.seconds < 3600
-        if cluster.power() == "off" and at_rest(cluster):
+        if cluster.power() == "off" and is_off_and_idle(cluster):
             press(cluster)
         cluster.run(5)
     began = cluster.seconds
-    assert commands_of_jobs(cluster).count("off") == 6
+    assert job_commands(cluster).count("off") == 6
     assert cluster.reasons("m").count("PowerFlapping") >= 1
-    cluster.until("it is switched off again", lambda: commands_of_jobs(cluster).count("off") == 7, step=10)
+    cluster.until("it is switched off again", lambda: job_commands(cluster).count("off") == 7, step=10)
     assert cluster.seconds - began >= 1500, "half an hour after the sixth"
-    cluster.until("at rest", lambda: at_rest(cluster))
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
     assert not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING)
 
 
@@ -222,21 +222,21 @@ def test_a_machine_that_is_spent_says_who_must_help_until_it_is_tried_again(clus
     cluster.machine(boot_seconds=10)
     claim = cluster.ready()
     cluster.script("off", "m", sends=0, code=1)
-    cluster.unclaim(claim)
-    cluster.until("parked", lambda: cluster.condition(cluster.fresh(claim), "NeedsHuman"), step=5)
+    cluster.delete_claim(claim)
+    cluster.until("parked", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=5)
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
-    assert cluster.fresh(claim).status.shutdown_attempts == 3
+    assert cluster.refetch(claim).status.shutdown_attempts == 3
     cluster.script("off", "m", sends=0, hangs=True)
     cluster.until("tried again", lambda: len(made(cluster, "shutdown")) == 4, step=10)
-    assert cluster.fresh(claim).condition("NeedsHuman").reason == "ShutdownResumed"
-    assert cluster.fresh(claim).status.shutdown_attempts == 1, "a new streak"
+    assert cluster.refetch(claim).condition("NeedsHuman").reason == "ShutdownResumed"
+    assert cluster.refetch(claim).status.shutdown_attempts == 1, "a new streak"
     cluster.run(1)
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
     cluster.scripts.scripts.clear()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
     again = cluster.claim()
-    cluster.until("numbered", lambda: cluster.fresh(again).status.attempt)
-    assert cluster.fresh(again).status.attempt == 1, "shutdowns spend no boots"
+    cluster.until("numbered", lambda: cluster.refetch(again).status.attempt)
+    assert cluster.refetch(again).status.attempt == 1, "shutdowns spend no boots"
 
 
 # --- control planes -------------------------------------------------------------------------------------------------
@@ -249,11 +249,11 @@ def test_a_control_plane_node_is_switched_off_only_when_that_is_allowed_and_its_
     claim = cluster.ready()
     role = {"metadata": {"labels": {names.CONTROL_PLANE_LABELS[0]: ""}}}
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(300)
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
     assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED)
-    assert cluster.condition(cluster.fresh(claim), "Protected")
+    assert cluster.condition(cluster.refetch(claim), "Protected")
     assert not cluster.node().spec.unschedulable
     last = []
     cluster.plane.server.writes.subscribe(
@@ -261,7 +261,7 @@ def test_a_control_plane_node_is_switched_off_only_when_that_is_allowed_and_its_
     )
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
     assert cluster.node() is not None
     assert {entry["type"]: entry["status"] for entry in last[-1]["conditions"]}["Protected"] == "False"
     assert not cluster.condition(cluster.slot(), SlotCondition.PROTECTED)

@@ -3,9 +3,16 @@
 from datetime import datetime, timedelta
 
 import pytest
-from virtual.locks import lock
-from virtual.rest import at_rest, commands_of_jobs
-from virtual.told import annotation, annotations, told, values, writes_of
+from virtual.queries import (
+    annotation_history,
+    annotation_value,
+    field_history,
+    is_off_and_idle,
+    job_commands,
+    operator_writes_to,
+    value_at,
+)
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
@@ -65,8 +72,8 @@ def test_a_successor_takes_the_lock_of_what_it_finds_running_and_keeps_it(cluste
     claim = cluster.ready() if kind == "scale-down" else cluster.claim()
     cluster.script("on" if kind == "scale-up" else "off", "m", seconds=800)
     if kind == "scale-down":
-        cluster.behave("m", power_off="lie")
-        cluster.unclaim(claim)
+        cluster.set_behaviour("m", power_off="lie")
+        cluster.delete_claim(claim)
     cluster.until("it runs", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
     cluster.run(100)
     cluster.restart()
@@ -99,7 +106,7 @@ def test_whatever_ends_an_operation_gives_its_lock_back(cluster, kind, end):
     script = {"JobFailed": {"sends": 0, "code": 1}, "JobTimeout": {"sends": 0, "hangs": True}}
     spoilt = next((how for which, how in script.items() if which in end), {})
     if kind == "scale-up":
-        cluster.behave("m", join_refused=end == "ReadinessGateTimeout")
+        cluster.set_behaviour("m", join_refused=end == "ReadinessGateTimeout")
         cluster.script("on", "m", **spoilt)
         claim = cluster.claim()
         ended(cluster, claim, "failed")
@@ -107,14 +114,14 @@ def test_whatever_ends_an_operation_gives_its_lock_back(cluster, kind, end):
     else:
         claim = cluster.ready()
         cluster.script("off", "m", **spoilt)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         if end == "off":
-            cluster.until("off", lambda: at_rest(cluster))
+            cluster.until("off", lambda: is_off_and_idle(cluster))
         else:
             cluster.until("said", lambda: end in cluster.reasons("m"))
             assert cluster.phase(claim) == "ready", "a shutdown that failed ends no claim"
     cluster.run(0.1)
-    told = annotations(cluster, Node, "m", names.ANNOTATION_LOCK)
+    told = annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)
     assert told[told.index(kind) + 1] is None
 
 
@@ -125,36 +132,34 @@ def test_a_refused_operation_leaves_nothing_behind_is_not_lost_and_asks_again_wh
     cluster.machine()
     cluster.run(1)
     claim = cluster.ready() if kind == "scale-down" else None
-    lock(cluster, kind, 240)
-    since, passes = cluster.plane.server.store.revision, cluster.operator.passes["slot"]
+    add_foreign_lock(cluster, kind, 240)
+    since, passes = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
     if claim is None:
         claim = cluster.claim()
     else:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.run(235)
     assert not [write for write in cluster.writes(since) if write.resource in {"jobs", "pods"}]
-    assert writes_of(cluster, CoreNode, "node-m", since) == []
-    assert values(cluster, NodeClaim, claim.name, "status.phase", since) == []
-    assert values(cluster, NodeClaim, claim.name, "metadata.finalizers", since) == []
-    assert values(cluster, NodeClaim, claim.name, "status.shutdownAttempts", since) == []
-    assert [write for write in writes_of(cluster, Node, "m", since) if write.subresource == ""] == []
+    assert operator_writes_to(cluster, CoreNode, "node-m", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "status.phase", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "metadata.finalizers", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts", since) == []
+    assert [write for write in operator_writes_to(cluster, Node, "m", since) if write.subresource == ""] == []
     assert cluster.slot().status.phase == ("pending" if kind == "scale-up" else "draining"), "reports go on"
-    deferred = [entry for entry in cluster.said if entry.reason in {"ScaleUpDeferred", "ScaleDownDeferred"}]
+    deferred = [entry for entry in cluster.reported if entry.reason in {"ScaleUpDeferred", "ScaleDownDeferred"}]
     assert {(entry.name, entry.type, entry.reason) for entry in deferred} == {
         ("m", "Normal", "ScaleUpDeferred" if kind == "scale-up" else "ScaleDownDeferred")
     }
     assert "somebody/99" in deferred[0].message
-    assert cluster.operator.passes["slot"] - passes <= 20, (
+    assert cluster.operator.reconcile_counts["slot"] - passes <= 20, (
         "it waits for the end of the lock and does not ask all the time"
     )
-    until = cluster.until(
-        "it runs", lambda: len(commands_of_jobs(cluster)) == (1 if kind == "scale-up" else 2), step=0.5
-    )
+    until = cluster.until("it runs", lambda: len(job_commands(cluster)) == (1 if kind == "scale-up" else 2), step=0.5)
     assert until <= 10
     if kind == "scale-up":
         ended(cluster, claim, "ready")
     else:
-        cluster.until("off", lambda: at_rest(cluster))
+        cluster.until("off", lambda: is_off_and_idle(cluster))
 
 
 @pytest.mark.requirement("STATE-115")
@@ -163,24 +168,24 @@ def test_a_machine_that_is_on_already_waits_for_the_lock_and_says_so(cluster):
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
     claim = cluster.claim()
     cluster.run(200)
-    lock(cluster, "scale-down", 300)
+    add_foreign_lock(cluster, "scale-down", 300)
     cluster.run(290)
     assert cluster.phase(claim) == "pending"
-    assert ("m", "Normal", "ScaleUpDeferred") in {(entry.name, entry.type, entry.reason) for entry in cluster.said}
+    assert ("m", "Normal", "ScaleUpDeferred") in {(entry.name, entry.type, entry.reason) for entry in cluster.reported}
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 @pytest.mark.requirement("STATE-110")
 def test_a_lock_that_nothing_stands_behind_is_taken_away_when_it_has_run_out(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-up", 120)
+    add_foreign_lock(cluster, "scale-up", 120)
     cluster.run(118)
     assert lock_of(cluster)["lock-owner"] == "somebody/99"
     cluster.run(4)
     assert lock_of(cluster) == {}
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 # --- Jobs ---------------------------------------------------------------------------------------------------------
@@ -207,14 +212,14 @@ def test_lifecycle_jobs_are_found_by_slot_claim_and_type_belong_to_their_claim_a
     of_slot, of_claim = {names.LABEL_NODE: "m"}, {names.LABEL_NODECLAIM: claim.name}
     assert found(cluster, **of_slot) == found(cluster, **of_claim) == found(cluster, type="startup") == [startup]
     assert owners(cluster, startup) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("told to stop", lambda: found(cluster, type="shutdown"))
     (shutdown,) = found(cluster, type="shutdown")
     assert set(found(cluster, **of_slot)) == set(found(cluster, **of_claim)) == {startup, shutdown}
     assert owners(cluster, shutdown) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
-    cluster.until("off", lambda: at_rest(cluster))
-    cluster.in_loop(cluster.at("m").press_button)
-    cluster.until("on by a hand", lambda: len(commands_of_jobs(cluster)) == 3)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("on by a hand", lambda: len(job_commands(cluster)) == 3)
     unasked = [job for job in found(cluster, type="shutdown") if job != shutdown]
     assert [owners(cluster, job) for job in unasked] == [[("Node", "m", True)]], "nobody asked but the slot"
     cluster.run(600)
@@ -258,15 +263,15 @@ def test_registration_and_readiness_have_a_time_limit_each_and_a_boot_past_it_is
     limit = 390 if late else 240
     assert limit - 2 <= cluster.seconds - began <= limit + 3
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    warned = [entry for entry in cluster.said if entry.reason == "ReadinessGateTimeout"]
+    warned = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
     assert [(entry.kind, entry.name, entry.type) for entry in warned] == [("Node", "m", "Warning")]
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
-    assert "ready" not in values(cluster, Node, "m", "status.phase")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+    assert "ready" not in field_history(cluster, Node, "m", "status.phase")
     assert cluster.target() == 0
-    cluster.behave("m", join_refused=False, startup_taints=())
+    cluster.set_behaviour("m", join_refused=False, startup_taints=())
     again = cluster.ready()
-    assert cluster.fresh(again).status.attempt == 2
+    assert cluster.refetch(again).status.attempt == 2
 
 
 @pytest.mark.slow
@@ -282,9 +287,14 @@ def test_a_gate_that_gives_up_takes_our_own_cordon_off(cluster):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(ours))
     since = cluster.plane.server.store.revision
     ended(cluster, claim, "failed")
-    cordons = [told(write.after, "spec.unschedulable") for write in writes_of(cluster, CoreNode, "node-m", since)]
+    cordons = [
+        value_at(write.after, "spec.unschedulable") for write in operator_writes_to(cluster, CoreNode, "node-m", since)
+    ]
     assert cordons[0] in {None, False}
-    assert annotation(writes_of(cluster, CoreNode, "node-m", since)[0].after, names.ANNOTATION_CORDONED_BY) is None
+    assert (
+        annotation_value(operator_writes_to(cluster, CoreNode, "node-m", since)[0].after, names.ANNOTATION_CORDONED_BY)
+        is None
+    )
 
 
 # --- shutdowns that do not land -----------------------------------------------------------------------------------
@@ -297,29 +307,29 @@ def test_three_shutdown_jobs_that_do_not_land_are_followed_by_half_an_hour_of_re
     cluster.machine()
     claim = cluster.ready(call=Call.MANUAL)
     cluster.script("off", "m", sends=0, code=1)
-    cluster.unclaim(claim)
-    cluster.until("spent", lambda: cluster.fresh(claim).condition(ClaimCondition.NEEDS_HUMAN))
-    last = cluster.fresh(claim).status
+    cluster.delete_claim(claim)
+    cluster.until("spent", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
+    last = cluster.refetch(claim).status
     assert (last.shutdown_attempts, last.attempt) == (3, 1)
-    assert values(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
-    warned = [entry for entry in cluster.said if entry.reason == "ShutdownAttemptLimitReached"]
+    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
+    warned = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
     assert {(entry.name, entry.type) for entry in warned} == {(claim.name, "Warning")}
     assert cluster.slot().status.phase == "draining"
-    assert cluster.fresh(claim).committed
+    assert cluster.refetch(claim).committed
     assert made(cluster) == 3
-    since, passes = cluster.plane.server.store.revision, cluster.operator.passes["slot"]
+    since, passes = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
     rest = last.last_shutdown_attempt_at + timedelta(seconds=1800)
     cluster.run((rest - cluster.clock.now()).total_seconds() - 5)
     assert made(cluster) == 3
-    assert [write for write in writes_of(cluster, NodeClaim, claim.name, since) if write.subresource] == []
-    assert cluster.operator.passes["slot"] - passes <= 25, "the resync, and Jobs that went"
+    assert [write for write in operator_writes_to(cluster, NodeClaim, claim.name, since) if write.subresource] == []
+    assert cluster.operator.reconcile_counts["slot"] - passes <= 25, "the resync, and Jobs that went"
     cluster.run(10)
     assert made(cluster) == 4
-    assert cluster.fresh(claim).status.shutdown_attempts == 1
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
     cluster.scripts.scripts.clear()
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     assert cluster.slot().status.last_claim.reason == "NodeDeleted"
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -328,17 +338,17 @@ def test_shutdowns_that_nobody_asked_for_are_counted_on_the_slot_until_its_machi
     cluster.machine(on=True)
     cluster.script("off", "m", sends=0, code=1)
     cluster.until("spent", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
-    passes = cluster.operator.passes["slot"]
+    passes = cluster.operator.reconcile_counts["slot"]
     cluster.run(900)
     assert made(cluster) == 3
     assert cluster.reasons("m").count("NeedsHuman") == 1
-    assert cluster.operator.passes["slot"] - passes <= 20, "it rests"
-    assert {entry.name for entry in cluster.said if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
-    cluster.in_loop(cluster.at("m").cut_power)
+    assert cluster.operator.reconcile_counts["slot"] - passes <= 20, "it rests"
+    assert {entry.name for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("off", lambda: cluster.slot().status.phase == "off")
     cluster.scripts.scripts.clear()
-    cluster.in_loop(cluster.at("m").press_button)
-    cluster.until("off again", lambda: commands_of_jobs(cluster) == ["off"], within=300)
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("off again", lambda: job_commands(cluster) == ["off"], within=300)
     assert made(cluster) == 4
 
 
@@ -354,12 +364,12 @@ def test_setting_the_counter_back_by_hand_ends_the_rest_at_once(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", sends=0, code=1)
-    cluster.unclaim(claim)
-    cluster.until("spent", lambda: cluster.fresh(claim).condition(ClaimCondition.NEEDS_HUMAN))
+    cluster.delete_claim(claim)
+    cluster.until("spent", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
     cluster.scripts.scripts.clear()
     hatch = {"status": {"shutdownAttempts": 0, "lastShutdownAttemptAt": None}}
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(hatch), subresource="status")
-    cluster.until("off", lambda: at_rest(cluster), within=60)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=60)
     assert made(cluster) == 4
 
 
@@ -370,13 +380,13 @@ def test_setting_the_counter_back_by_hand_ends_the_rest_at_once(cluster):
 def test_a_slot_is_looked_at_every_five_minutes_and_whenever_anything_is_written_on_it(cluster):
     cluster.machine()
     cluster.run(600)
-    before = cluster.operator.passes["slot"]
+    before = cluster.operator.reconcile_counts["slot"]
     cluster.run(1500)
-    assert 5 <= cluster.operator.passes["slot"] - before <= 6
-    before = cluster.operator.passes["slot"]
+    assert 5 <= cluster.operator.reconcile_counts["slot"] - before <= 6
+    before = cluster.operator.reconcile_counts["slot"]
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {"example.org/look": "please"}}}))
     cluster.run(1)
-    assert cluster.operator.passes["slot"] == before + 1
+    assert cluster.operator.reconcile_counts["slot"] == before + 1
 
 
 # --- a machine that is gone ---------------------------------------------------------------------------------------
@@ -388,21 +398,21 @@ def test_a_machine_that_came_back_is_given_a_whole_boot_window_the_next_time(clu
     cluster.machine()
     claim = cluster.ready()
     for away in (600, 640):
-        cluster.in_loop(cluster.at("m").cut_power)
+        cluster.call_in_loop(cluster.at("m").cut_power)
         cluster.until("seen", lambda: off_since(cluster, claim))
         since = off_since(cluster, claim)
         cluster.run(away)
         assert (cluster.phase(claim), off_since(cluster, claim)) == ("ready", since)
         assert cluster.slot().status.phase == "booting"
-        cluster.in_loop(cluster.at("m").press_button)
+        cluster.call_in_loop(cluster.at("m").press_button)
         cluster.until("back", lambda: cluster.slot().status.phase == "ready")
         assert off_since(cluster, claim) is None
-    assert commands_of_jobs(cluster) == ["on"]
-    cluster.in_loop(cluster.at("m").cut_power)
+    assert job_commands(cluster) == ["on"]
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("seen", lambda: off_since(cluster, claim))
     since = off_since(cluster, claim)
     ended(cluster, claim, "failed")
-    status = cluster.fresh(claim).status
+    status = cluster.refetch(claim).status
     assert status.reason == "MachineGone"
     assert timedelta(seconds=730) <= status.finished_at - since <= timedelta(seconds=732)
     cluster.until("free", lambda: cluster.slot().status.phase == "off")
@@ -411,7 +421,7 @@ def test_a_machine_that_came_back_is_given_a_whole_boot_window_the_next_time(clu
 
 def off_since(cluster, claim):
     """Since when the claim says that its machine is off; None if it does not."""
-    said = cluster.condition(cluster.fresh(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
+    said = cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
     return said and said.last_transition_time
 
 
@@ -421,11 +431,11 @@ def test_a_slot_that_was_never_used_is_not_looked_at_all_the_time_while_its_mach
     cluster.machine(on=True)
     cluster.until("on", lambda: cluster.node() is not None)
     cluster.pod("stays")
-    cluster.budget("never", {"app": "stays"})
+    cluster.create_pdb("never", {"app": "stays"})
     cluster.until("draining", lambda: cluster.node().spec.unschedulable)
-    passes = cluster.operator.passes["slot"]
+    passes = cluster.operator.reconcile_counts["slot"]
     cluster.run(60)
-    assert cluster.operator.passes["slot"] - passes <= 65, "one step of the drain a second"
+    assert cluster.operator.reconcile_counts["slot"] - passes <= 65, "one step of the drain a second"
 
 
 # --- the end of claims --------------------------------------------------------------------------------------------
@@ -439,7 +449,7 @@ def test_an_ended_claim_is_kept_for_an_hour_or_as_long_as_it_says(cluster, own):
     cluster.script("on", "m", sends=0, code=1)
     claim = cluster.claim(ttl_seconds_after_finished=own)
     ended(cluster, claim, "failed")
-    until = cluster.fresh(claim).status.finished_at + timedelta(seconds=own or 3600)
+    until = cluster.refetch(claim).status.finished_at + timedelta(seconds=own or 3600)
     cluster.run((until - cluster.clock.now()).total_seconds() - 2)
     assert cluster.phase(claim) == "failed"
     cluster.run(4)
@@ -451,7 +461,7 @@ def test_an_ended_claim_is_kept_for_an_hour_or_as_long_as_it_says(cluster, own):
 def test_a_slot_that_is_deleted_ends_its_waiting_claim_and_takes_it_along(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-up", 3600)
+    add_foreign_lock(cluster, "scale-up", 3600)
     claim = cluster.claim()
     cluster.run(5)
     assert claim.metadata.owner_references[0].kind == "Node"
@@ -472,11 +482,11 @@ def test_of_several_live_claims_the_newest_has_the_slot_and_the_others_end_super
     claims = [first] if first else []
     for name in ("one", "two", "three"):
         cluster.run(2)
-        claims.append(cluster.claim_by_hand(name))
+        claims.append(cluster.create_manual_claim(name))
     cluster.start()
     cluster.until("ready", lambda: cluster.phase(claims[-1]) == "ready")
     assert [cluster.reason(claim) for claim in claims[:-1]] == ["Superseded"] * (len(claims) - 1)
     assert all(cluster.reasons(claim.name).count("ClaimSuperseded") == 1 for claim in claims[:-1])
     cluster.run(900)
     assert cluster.phase(claims[-1]) == "ready"
-    assert commands_of_jobs(cluster) == ["on"], "one machine, one power-on"
+    assert job_commands(cluster) == ["on"], "one machine, one power-on"

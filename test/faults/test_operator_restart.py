@@ -1,8 +1,8 @@
 """A new operator process takes over from one that was killed, as in an upgrade or a rollback. Uses virtual time."""
 
 import pytest
-from virtual.rest import at_rest
-from virtual.strikes import Strike
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
 
 from homelab_api.v2alpha1 import NodeReclaim
 
@@ -17,11 +17,11 @@ def restart(cluster):
 
 def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cluster):
     def restart_before_unsuspend(request, commands):
-        crash = Strike(
+        crash = RequestHook(
             cluster, lambda method, target, _: method == "PATCH" and "/jobs/" in target, before=True, kills=True
         )
         request()
-        cluster.until("the operator is killed", lambda: crash.struck)
+        cluster.until("the operator is killed", lambda: crash.triggered)
         (suspended,) = (job for job in cluster.jobs() if job.suspended)
         restart(cluster)
         # Shorter than the lock timeout: the new process must not wait for the old lock to expire.
@@ -32,8 +32,8 @@ def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cl
 
     cluster.machine()
     restart_before_unsuspend(cluster.claim, ["on"])
-    restart_before_unsuspend(lambda: cluster.unclaim(cluster.claims()[0]), ["on", "off"])
-    assert at_rest(cluster)
+    restart_before_unsuspend(lambda: cluster.delete_claim(cluster.claims()[0]), ["on", "off"])
+    assert is_off_and_idle(cluster)
 
 
 @pytest.mark.slow
@@ -42,7 +42,7 @@ def test_restart_does_not_change_ready_off_reclaimed_or_scheduled_machines(clust
     claims = [cluster.claim(name) for name in slots[:3]]
     cluster.schedule(slot="scheduled", schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(120)
-    cluster.unclaim(claims[1])
+    cluster.delete_claim(claims[1])
     reclaim = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
     cluster.client.create_json(NodeReclaim, reclaim, "lab")
     cluster.run(300)

@@ -6,8 +6,8 @@ On virtual time, with true numbers: an outage of an hour is an hour.
 import random
 
 import pytest
-from virtual.operator import WATCHED
-from virtual.rest import at_rest
+from virtual.operator import WATCHED_KINDS
+from virtual.queries import is_off_and_idle
 
 from homelab_autoscaler.runtime import ConflictError
 from homelab_autoscaler.runtime.errors import InternalServerError, TransportError
@@ -41,13 +41,13 @@ class Outage:
         operator = self.cluster.operator
         operator.client.transport.before = self.how
         if self.how is away:
-            operator.held.update(WATCHED)
+            operator.paused_kinds.update(WATCHED_KINDS)
         # Whoever is asked in vain asks again, and each list that fails wakes nobody.
         for _ in range(6):
             operator.resync()
             self.cluster.run(seconds / 6)
         operator.client.transport.before = lambda *_: None
-        operator.held.clear()
+        operator.paused_kinds.clear()
 
 
 @pytest.mark.parametrize(("how", "minutes"), [(away, 1), (read_only, 10), (away, 60)])
@@ -67,7 +67,7 @@ class TestWhileTheApiServer:
             assert cluster.commands() == ["on"]
         else:
             assert cluster.reason(claim) in {"DeadlineExceeded", "StuckTransition"}, "whoever looks first says so"
-            assert at_rest(cluster)
+            assert is_off_and_idle(cluster)
             assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.slow
@@ -85,11 +85,11 @@ class TestWhileTheApiServer:
     def test_cannot_be_used_a_shutdown_is_finished_afterwards_with_one_command(self, cluster, how, minutes):
         cluster.machine(stop_seconds=30)
         claim = cluster.ready()
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("asked to stop", lambda: cluster.commands() == ["on", "off"])
         Outage(cluster, how).last(minutes * 60)
         # The Job that proved the machine off may have left with its time to live: then the node stays until a boot.
-        cluster.until("free", lambda: at_rest(cluster, by_us=minutes * 60 < JOB_TTL), within=SOON)
+        cluster.until("free", lambda: is_off_and_idle(cluster, by_us=minutes * 60 < JOB_TTL), within=SOON)
         assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.requirement("FAULT-26")
@@ -97,7 +97,7 @@ class TestWhileTheApiServer:
         cluster.machine()
         cluster.run(1)
         cluster.operator.client.transport.before = how
-        claim = cluster.claim_by_hand("meanwhile")
+        claim = cluster.create_manual_claim("meanwhile")
         Outage(cluster, how).last(minutes * 60)
         assert cluster.commands() == []
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=SOON)
@@ -125,8 +125,8 @@ def test_a_status_write_that_conflicts_again_and_again_is_made_from_a_fresh_read
     cluster.operator.client.transport.before = conflict
     claim = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert max(refused.values()) > times
     assert cluster.slot().status.last_claim.phase == "completed"
@@ -143,8 +143,8 @@ def test_events_that_come_twice_and_in_any_order_across_kinds_change_nothing(clu
 
     def shuffle():
         operator = cluster.operator
-        operator.held.clear()
-        operator.held.update(kind for kind in WATCHED if chance.random() < 0.5)
+        operator.paused_kinds.clear()
+        operator.paused_kinds.update(kind for kind in WATCHED_KINDS if chance.random() < 0.5)
         operator.resync()
 
     def reached(holds):
@@ -155,10 +155,10 @@ def test_events_that_come_twice_and_in_any_order_across_kinds_change_nothing(clu
         return look
 
     cluster.until("ready", reached(lambda: cluster.phase(claim) == "ready"))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", reached(lambda: cluster.phase(claim) == "gone"))
-    cluster.operator.held.clear()
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.operator.paused_kinds.clear()
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert cluster.slot().status.activations_total == 1
 
@@ -179,9 +179,9 @@ def test_an_operator_that_is_killed_every_twenty_seconds_keeps_every_time_that_s
         if tick == 10:
             assert cluster.phase(serving) == cluster.phase(leaving) == "ready"
             cluster.pod("stays", "node-drains")
-            cluster.budget("never", {"app": "stays"})
+            cluster.create_pdb("never", {"app": "stays"})
             withdrawn = cluster.seconds
-            cluster.unclaim(leaving)
+            cluster.delete_claim(leaving)
         if cluster.phase(doomed) == "failed":
             ended.setdefault("boot", cluster.seconds - began)
         if tick > 10 and "off" in cluster.commands("drains"):
@@ -192,4 +192,4 @@ def test_an_operator_that_is_killed_every_twenty_seconds_keeps_every_time_that_s
     assert 600 <= ended["drain"] <= 680
     for name in ("never-joins", "drains"):
         assert cluster.commands(name) == ["on", "off"]
-        cluster.until("free", lambda name=name: at_rest(cluster, name))
+        cluster.until("free", lambda name=name: is_off_and_idle(cluster, name))

@@ -6,14 +6,14 @@ What the slot remembers is enough to switch it off. On virtual time, with true n
 from types import SimpleNamespace
 
 import pytest
-from virtual.cluster import at_once
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.cluster import run_sync
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.slot_debt import SlotDebt
 from homelab_autoscaler.runtime import MergePatch, Result
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.faults
 
@@ -31,7 +31,7 @@ def tear_away(cluster, claim):
     cluster.kill()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(NodeClaim, claim.name, "lab")
-    assert cluster.fresh(claim) is None
+    assert cluster.refetch(claim) is None
     cluster.start()
 
 
@@ -41,7 +41,7 @@ def tear_away(cluster, claim):
 def test_a_claim_torn_away_leaves_a_slot_that_switches_its_machine_off(cluster, when):
     cluster.machine()
     if when == "never joins":
-        cluster.behave("m", join_refused=True)
+        cluster.set_behaviour("m", join_refused=True)
     claim = cluster.claim()
     cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
     if when in {"booting", "never joins"}:
@@ -49,7 +49,7 @@ def test_a_claim_torn_away_leaves_a_slot_that_switches_its_machine_off(cluster, 
     if when in {"ready", "hung"}:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     if when == "hung":
-        cluster.behave("m", kubelet_hung=True)
+        cluster.set_behaviour("m", kubelet_hung=True)
         cluster.run(120)
     cluster.script("off", "m", seconds=30.0)
     tear_away(cluster, claim)
@@ -57,8 +57,8 @@ def test_a_claim_torn_away_leaves_a_slot_that_switches_its_machine_off(cluster, 
     assert not cluster.increase(), "nobody is offered a machine that may be on"
     assert cluster.condition(cluster.slot(), "PowerOwed").reason == "ClaimGone"
     cluster.until("off", lambda: cluster.power() == "off")
-    cluster.until("free", lambda: at_rest(cluster, by_us=when != "hung"), within=7200)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=when != "hung"), within=7200)
+    assert job_commands(cluster) == ["on", "off"]
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers
     assert debt(cluster) is None
     assert not cluster.condition(cluster.slot(), "PowerOwed")
@@ -70,9 +70,9 @@ def test_a_claims_finalizer_that_somebody_takes_off_is_put_back_while_the_claim_
     claim = cluster.ready()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.run(1)
-    assert cluster.fresh(claim).committed
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    assert cluster.refetch(claim).committed
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -101,7 +101,7 @@ def test_a_debt_that_cannot_be_read_is_one_until_a_shutdown_proves_the_opposite(
     cluster.run(1)
     assert cluster.condition(cluster.slot(), "PowerOwed").reason == "Unreadable"
     assert not cluster.increase()
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     cluster.run(300)
     assert cluster.commands() == ["off"]
     assert debt(cluster) is None
@@ -115,8 +115,8 @@ def test_a_debt_that_cannot_be_read_does_not_touch_a_machine_that_is_wanted(clus
     cluster.run(1800)
     assert cluster.commands() == ["on"]
     assert cluster.phase(claim) == "ready"
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -152,7 +152,7 @@ def test_a_group_and_a_slot_deleted_while_a_drain_is_held_up_still_drain_and_swi
     cluster.machine(on=True)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
     cluster.pod("app")
-    cluster.budget("pdb", {"app": "app"})
+    cluster.create_pdb("pdb", {"app": "app"})
     cluster.until("draining", lambda: cluster.node() is not None and cluster.node().spec.unschedulable)
     cluster.client.delete(Group, "pool", "lab")
     if deleted == "group first":
@@ -189,8 +189,8 @@ def test_what_never_worked_and_what_is_over_hangs_on_nothing_of_ours(cluster):
     assert not cluster.get(Group, "pool").metadata.finalizers
     claim = cluster.ready()
     assert cluster.get(Group, "pool").metadata.finalizers == [names.FINALIZER_GROUP]
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert not cluster.slot().metadata.finalizers
     assert not cluster.get(Group, "pool").metadata.finalizers
@@ -211,8 +211,8 @@ def test_objects_of_an_earlier_version_are_kept_and_cleaned(cluster):
     cluster.run(60)
     assert not cluster.slot("n").metadata.finalizers
     assert cluster.phase(claim) == "ready"
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert cluster.commands() == ["on", "off"]
     assert not cluster.slot().metadata.finalizers
@@ -222,8 +222,8 @@ def test_objects_of_an_earlier_version_are_kept_and_cleaned(cluster):
 def test_a_deleted_namespace_still_has_its_exit(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("it says so", lambda: cluster.condition(cluster.fresh(claim), "NeedsHuman"))
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.until("it says so", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
     for kind, name in ((NodeClaim, claim.name), (Node, "m")):
         uid = cluster.get(kind, name).uid
         cluster.client.patch(
@@ -237,13 +237,13 @@ def test_a_deleted_namespace_still_has_its_exit(cluster):
 def test_a_succeeded_shutdown_job_that_is_swept_at_once_has_paid_all_the_same(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("told", lambda: cluster.commands() == ["on", "off"], step=0.2)
     cluster.until("ended", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()), step=0.2)
     cluster.run(0.2)
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -253,7 +253,7 @@ def test_a_claim_that_goes_before_its_shutdown_was_recorded_leaves_the_slot_paid
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", seconds=30.0)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("released", lambda: any("shutdown" in job.name and not job.suspended for job in cluster.jobs()))
     cluster.kill()
     cluster.run(200)
@@ -262,7 +262,7 @@ def test_a_claim_that_goes_before_its_shutdown_was_recorded_leaves_the_slot_paid
     for name in successor.reconcilers:
         if "claim" not in name:
             successor.reconcilers[name] = SimpleNamespace(reconcile=lambda _: Result())
-    cluster.until("gone", lambda: cluster.fresh(claim) is None)
-    paid = SlotDebt.read(cluster.slot())
+    cluster.until("gone", lambda: cluster.refetch(claim) is None)
+    paid = PendingShutdown.read(cluster.slot())
     assert paid is not None
-    assert (paid.claim, paid.stands) == (claim.uid, False)
+    assert (paid.claim_uid, paid.is_pending) == (claim.uid, False)

@@ -8,8 +8,8 @@ import subprocess
 import sys
 
 import pytest
-from lab import steps
-from lab.process import LEASE
+from harness.faults import matchers
+from harness.manager import LEASE_NAME
 
 from homelab_api.core import Lease
 
@@ -33,7 +33,7 @@ def process_of(scene, tmp_path):
                     f"--kubeconfig={proxy.kubeconfig}",
                     f"--namespace={scene.pool.namespace}",
                     f"--own-namespace={scene.pool.namespace}",
-                    f"--lease-name={LEASE}",
+                    f"--lease-name={LEASE_NAME}",
                     f"--lease-duration={lease}s",
                     f"--renew-deadline={lease - 1}s",
                     "--retry-period=200ms",
@@ -67,13 +67,16 @@ TIMES = (
 
 
 def transitions(scene):
-    return scene.pool.client.get(Lease, LEASE, scene.pool.namespace).spec.lease_transitions or 0
+    return scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec.lease_transitions or 0
 
 
 @pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 @pytest.mark.parametrize(
     "reply",
-    [pytest.param(steps.commits, id="of the finalizer"), pytest.param(steps.creates_job("startup"), id="of the Job")],
+    [
+        pytest.param(matchers.adds_finalizer, id="of the finalizer"),
+        pytest.param(matchers.creates_job("startup"), id="of the Job"),
+    ],
 )
 def test_a_leader_that_was_stopped_until_another_one_led_writes_nothing_when_it_goes_on(scene, process_of, reply):
     """It is stopped before it reads the reply, so it goes on exactly between that write and the next."""
@@ -83,22 +86,22 @@ def test_a_leader_that_was_stopped_until_another_one_led_writes_nothing_when_it_
     held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
     claim = scene.pool.claim(scene.machine)
     held.wait()
-    held.let_go()
+    held.release()
     before = transitions(scene)
     process_of(scene.proxy())
     scene.pool.until("another one leads", lambda: transitions(scene) > before)
     scene.until_phase(claim, "ready")
     assert scene.commands == ["on"]
-    asked = len(first.asked)
+    asked = len(first.requests)
 
     stopped.send_signal(signal.SIGCONT)
 
     scene.pool.until("it has ended", lambda: stopped.poll() is not None)
     assert stopped.returncode != 0, "a lead that was lost is no clean end"
     late = [
-        entry for entry in first.asked[asked:] if entry.method != "GET" and entry.plural not in {"leases", "events"}
+        entry for entry in first.requests[asked:] if entry.method != "GET" and entry.plural not in {"leases", "events"}
     ]
     assert [f"{entry.method} {entry.target}" for entry in late] == []
-    scene.pool.unclaim(claim)
-    scene.until_at_rest()
+    scene.pool.delete_claim(claim)
+    scene.until_off_and_idle()
     assert scene.commands == ["on", "off"]

@@ -15,13 +15,13 @@ import os
 import zlib
 
 import pytest
-from lab.driven import DRIVEN, SLEEPING
-from lab.interposer import KILLS, Fault
-from lab.plans import one_of_each_kind, perturb, plans, recorded
-from lab.reclaimed import RECLAIMED
-from lab.scheduled import SCHEDULED
-from lab.stories import STORIES
-from virtual.telling import VirtualWorld
+from harness.faults.injector import KILL_FAULTS, Fault
+from harness.faults.plans import deduplicate_plans, generate_plans, record_baseline, run_plans
+from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
+from harness.scenarios.reclaims import RECLAIM_SCENARIOS
+from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from virtual.runner import VirtualRunner
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
@@ -35,7 +35,7 @@ WITH_THREADS = 2
 
 
 def failures(world, story, clean, chosen, at_once):
-    verdicts = perturb(world, story, clean, chosen, at_once)
+    verdicts = run_plans(world, story, clean, chosen, at_once)
     return [str(verdict) for verdict in verdicts if verdict.problems]
 
 
@@ -44,34 +44,34 @@ def sample(chosen, part):
 
 
 def few(chosen, count):
-    return sorted(chosen, key=lambda plan: plan.share(SEED))[:count]
+    return sorted(chosen, key=lambda plan: plan.sample_rank(SEED))[:count]
 
 
 def of_schedules(clean):
     """A few at writes of the schedule itself."""
-    return two_kills_and_another(plan for plan in plans(clean, Fault, reports=False) if plan.is_of_schedule)
+    return two_kills_and_another(plan for plan in generate_plans(clean, Fault, reports=False) if plan.is_schedule_write)
 
 
 def of_reclaims(clean):
     """A few at writes by which a machine goes back to its owner, or returns."""
-    return two_kills_and_another(plan for plan in plans(clean, Fault, reports=False) if plan.is_of_reclaim)
+    return two_kills_and_another(plan for plan in generate_plans(clean, Fault, reports=False) if plan.is_reclaim_write)
 
 
 def two_kills_and_another(chosen):
     found = list(chosen)
-    kills = few([plan for plan in found if plan.fault in KILLS], 2)
-    return kills + few([plan for plan in found if plan.fault not in KILLS], 1)
+    kills = few([plan for plan in found if plan.fault in KILL_FAULTS], 2)
+    return kills + few([plan for plan in found if plan.fault not in KILL_FAULTS], 1)
 
 
 def possible(clean, story, faults):
     # A conflict at a report is handled in another way than at other writes: it is not an error there.
-    chosen = plans(clean, faults, reports=faults == [Fault.CONFLICT])
-    return one_of_each_kind(chosen, SEED) if story.rounds > 1 else chosen
+    chosen = generate_plans(clean, faults, reports=faults == [Fault.CONFLICT])
+    return deduplicate_plans(chosen, SEED) if story.rounds > 1 else chosen
 
 
 def failures_of_three(story, choose):
-    world = VirtualWorld()
-    clean = recorded(world, story, times=1)
+    world = VirtualRunner()
+    clean = record_baseline(world, story, times=1)
     chosen = choose(clean)
     assert len(chosen) == 3
     return failures(world, story, clean, chosen, at_once=1)
@@ -79,56 +79,60 @@ def failures_of_three(story, choose):
 
 @pytest.mark.requirement("STATE-11", "FAULT-1", "FIELD-79")
 @pytest.mark.parametrize("fault", Fault, ids=lambda fault: fault.name.lower())
-@pytest.mark.parametrize("story", STORIES, ids=str)
+@pytest.mark.parametrize("story", LIFECYCLE_SCENARIOS, ids=str)
 @pytest.mark.matrix(short=3)
 def test_an_operator_broken_at_any_write_ends_where_a_clean_run_ends(story, fault):
-    world = VirtualWorld()
-    clean = recorded(world, story, times=1)
+    world = VirtualRunner()
+    clean = record_baseline(world, story, times=1)
     found = possible(clean, story, [fault])
     assert len(found) >= 3
     part = TOLD if fault is Fault.CONFLICT else REFUSED
-    chosen = sample(found, TOLD if fault in KILLS else part / story.rounds)
+    chosen = sample(found, TOLD if fault in KILL_FAULTS else part / story.rounds)
     assert failures(world, story, clean, chosen, at_once=1) == []
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", KILLS, ids=lambda fault: fault.name.lower())
-@pytest.mark.parametrize("story", DRIVEN, ids=str)
+@pytest.mark.parametrize("fault", KILL_FAULTS, ids=lambda fault: fault.name.lower())
+@pytest.mark.parametrize("story", DRIVER_SCENARIOS, ids=str)
 @pytest.mark.matrix
 def test_an_operator_that_dies_while_a_driver_switches_its_machine_ends_where_a_clean_run_ends(story, fault):
-    world = VirtualWorld()
-    clean = recorded(world, story, times=1)
+    world = VirtualRunner()
+    clean = record_baseline(world, story, times=1)
     assert failures(world, story, clean, possible(clean, story, [fault]), at_once=1) == []
 
 
-@pytest.mark.parametrize("story", SLEEPING, ids=str)
+@pytest.mark.parametrize("story", SLEEP_SCENARIOS, ids=str)
 @pytest.mark.matrix
 def test_an_operator_that_breaks_around_a_machine_that_sleeps_ends_where_a_clean_run_ends(story):
-    assert failures_of_three(story, lambda clean: two_kills_and_another(plans(clean, Fault, reports=False))) == []
+    assert (
+        failures_of_three(story, lambda clean: two_kills_and_another(generate_plans(clean, Fault, reports=False))) == []
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-1")
 @pytest.mark.any_control_plane
-@pytest.mark.parametrize("story", STORIES, ids=str)
+@pytest.mark.parametrize("story", LIFECYCLE_SCENARIOS, ids=str)
 @pytest.mark.matrix
 def test_a_whole_manager_broken_at_a_write_ends_where_a_clean_run_ends(world, story):
-    clean = recorded(world, story)
+    clean = record_baseline(world, story)
     # A story of several rounds takes as many times as long, and so few of its plans are new.
-    chosen = sample(possible(clean, story, KILLS), KILLED / story.rounds)
-    chosen += sample(possible(clean, story, [fault for fault in Fault if fault not in KILLS]), BROKEN / story.rounds)
+    chosen = sample(possible(clean, story, KILL_FAULTS), KILLED / story.rounds)
+    chosen += sample(
+        possible(clean, story, [fault for fault in Fault if fault not in KILL_FAULTS]), BROKEN / story.rounds
+    )
     assert failures(world, story, clean, chosen, at_once=4) == []
 
 
 @pytest.mark.requirement("SCHEDULE-35")
-@pytest.mark.parametrize("story", SCHEDULED, ids=str)
+@pytest.mark.parametrize("story", SCHEDULE_SCENARIOS, ids=str)
 @pytest.mark.matrix
 def test_a_schedule_whose_operator_breaks_at_a_write_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, of_schedules) == []
 
 
 @pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("story", RECLAIMED, ids=str)
+@pytest.mark.parametrize("story", RECLAIM_SCENARIOS, ids=str)
 @pytest.mark.matrix
 def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_a_clean_run_ends(story):
     assert failures_of_three(story, of_reclaims) == []
@@ -139,14 +143,14 @@ def test_an_operator_that_breaks_while_an_owner_takes_a_machine_back_ends_where_
 @pytest.mark.parametrize(
     "story",
     sorted(
-        (story for story in SCHEDULED if not story.by_the_minute),
+        (story for story in SCHEDULE_SCENARIOS if not story.virtual_only),
         key=lambda story: zlib.crc32(f"{SEED}|{story}".encode()),
     )[:WITH_THREADS],
     ids=str,
 )
 @pytest.mark.matrix
 def test_a_schedule_whose_whole_manager_breaks_at_a_write_ends_where_a_clean_run_ends(world, story):
-    clean = recorded(world, story)
+    clean = record_baseline(world, story)
     chosen = of_schedules(clean)
     assert len(chosen) == 3
     assert failures(world, story, clean, chosen, at_once=3) == []
@@ -161,8 +165,11 @@ def test_a_schedule_whose_whole_manager_breaks_at_a_write_ends_where_a_clean_run
     ],
 )
 def test_a_plan_that_found_a_fault_once_is_in_every_sample(name, fault, write):
-    world, story = VirtualWorld(), next(story for story in (*SCHEDULED, *RECLAIMED) if story.name == name)
-    clean = recorded(world, story, times=1)
-    chosen = [plan for plan in plans(clean, [fault], reports=False) if write in plan.place.write]
+    world, story = (
+        VirtualRunner(),
+        next(story for story in (*SCHEDULE_SCENARIOS, *RECLAIM_SCENARIOS) if story.name == name),
+    )
+    clean = record_baseline(world, story, times=1)
+    chosen = [plan for plan in generate_plans(clean, [fault], reports=False) if write in plan.point.write]
     assert chosen
     assert failures(world, story, clean, chosen, at_once=1) == []

@@ -4,30 +4,32 @@ import os
 from dataclasses import replace
 
 import pytest
-from lab.interposer import Fault
-from lab.plans import judge, plans, recorded
-from scheduled import stories
-from virtual.cluster import at_once
-from virtual.telling import VirtualWorld
+from capi import scenarios
+from harness.faults.injector import Fault
+from harness.faults.plans import generate_plans, record_baseline, run_plan
+from virtual.cluster import run_sync
+from virtual.runner import VirtualRunner
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 
 pytestmark = pytest.mark.faults
 
 SEED = os.environ.get("FAULTS_SEED", "0")
-SAMPLE = stories.OF_CLUSTER_API[sum(SEED.encode()) % 5 :: 5]
+SAMPLE = scenarios.CAPI_SCENARIOS[sum(SEED.encode()) % 5 :: 5]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-50")
 @pytest.mark.parametrize("story", SAMPLE, ids=str)
 def test_a_manager_that_breaks_at_a_write_ends_where_a_clean_run_ends(story):
-    world, fault = VirtualWorld(), list(Fault)[SAMPLE.index(story) % len(Fault)]
-    clean = recorded(world, story, times=1)
-    verdict = judge(world, story, clean, min(plans(clean, [fault], reports=True), key=lambda plan: plan.share(SEED)))
-    assert verdict.struck
+    world, fault = VirtualRunner(), list(Fault)[SAMPLE.index(story) % len(Fault)]
+    clean = record_baseline(world, story, times=1)
+    verdict = run_plan(
+        world, story, clean, min(generate_plans(clean, [fault], reports=True), key=lambda plan: plan.sample_rank(SEED))
+    )
+    assert verdict.triggered
     assert not verdict.problems, str(verdict)
 
 
@@ -35,16 +37,16 @@ def test_each_guarantee_sees_a_manager_that_breaks_it():
     def misbehaves(site):
         manager, kinds = site.plane.server.local("homelab:manager"), site.kinds
         for kind in (kinds.bootstrap, kinds.machine):
-            at_once(manager.delete(resources.path(kind, "lab", "web")))
-        stories.killed(site)
+            run_sync(manager.delete(resources.path(kind, "lab", "web")))
+        scenarios.killed(site)
         site.kill()
         site._admin("create", kinds.bootstrap, {"metadata": {"name": "web"}, "spec": {}})
         site.run(70)
         site.client.patch(ScheduledMachine, "web", "lab", MergePatch({"metadata": {"finalizers": None}}))
-        stories.deleted(site)
+        scenarios.deleted(site)
 
-    assert VirtualWorld().tell(
-        replace(stories.OF_CLUSTER_API[0], before=stories.serving, tell=misbehaves)
+    assert VirtualRunner().run(
+        replace(scenarios.CAPI_SCENARIOS[0], before=scenarios.serving, run=misbehaves)
     ).violations == [
         "a part goes before its Machine",
         "a part outlives its ScheduledMachine",

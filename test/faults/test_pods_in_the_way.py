@@ -1,7 +1,7 @@
 """Pods that a drain cannot see off as it would like. Budgets: test_reported_cordons_and_drains."""
 
 import pytest
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
 
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import SlotCondition
@@ -26,11 +26,11 @@ def test_a_pod_whose_containers_have_ended_does_not_hold_a_drain_up(cluster, kin
         pod = cluster.client.list(Pod).items[-1]
         held = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
         cluster.client.patch(Pod, "workload", pod.namespace, held)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     took = cluster.until("off", lambda: cluster.power() == "off")
     assert took <= 60
     assert "DrainForced" not in cluster.reasons("m"), "its containers have ended, and that is what a drain waits for"
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     if kind != "unmanaged":
         left = cluster.get(Pod, "workload", "default")
@@ -58,7 +58,7 @@ def test_a_drain_whose_every_step_is_refused_ends_at_its_limit_and_names_what_st
     for name in ("db", "web"):
         cluster.pod(name)
     refuse(cluster, code, deletions=["db"])
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     began = cluster.seconds
     cluster.run(20)
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
@@ -67,11 +67,11 @@ def test_a_drain_whose_every_step_is_refused_ends_at_its_limit_and_names_what_st
     assert "they are deleted" not in blocked.message, "nobody knows that yet"
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
     assert cluster.seconds - began <= 40
-    (said,) = [entry for entry in cluster.said if entry.reason == "DrainForced"]
+    (said,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "lab/db: past the drain limit, and its deletion was refused: app=db is frozen" in said.message
     assert "lab/web: past the drain limit" in said.message
     web = next((pod for pod in cluster.pods() if pod.name == "web"), None)
-    assert web is None or web.marked, "one refusal does not end the loop: the other pod is deleted"
+    assert web is None or web.deleting, "one refusal does not end the loop: the other pod is deleted"
     assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off"]
@@ -83,7 +83,7 @@ def test_a_drain_without_force_goes_on_over_pods_whose_eviction_is_refused(clust
     claim = cluster.ready()
     cluster.pod("db")
     refuse(cluster, 403)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(20)
     assert "app=db is frozen" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
     cluster.until("off", lambda: "off" in cluster.commands(), within=30)
@@ -101,7 +101,7 @@ def test_one_refused_eviction_keeps_nobody_else_on_the_node(cluster):
         cluster.pod(name)
     rule = {"kind": "error", "code": 403, "subresource": "eviction", "user": MANAGER}
     cluster.plane.server.faults.add(Fault(name="db", **rule))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(60)
     assert [pod.name for pod in cluster.pods() if pod.spec.node_name == "node-m"] == ["db"]
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -117,7 +117,7 @@ def test_a_pod_whose_end_hangs_is_named_and_holds_the_drain_no_longer_than_its_l
     held = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
     cluster.client.patch(Pod, "stuck", "lab", held)
     cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     began = cluster.seconds
     cluster.run(90)
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)

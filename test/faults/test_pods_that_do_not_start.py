@@ -1,16 +1,16 @@
 """What Kubernetes knows of a Job's pod that does not start, or fails, is said wherever a person looks."""
 
 import pytest
-from virtual.rest import commands_of_jobs
+from virtual.queries import job_commands
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import NodeReclaim
-from homelab_autoscaler.facts.explanation import explained
-from homelab_autoscaler.lifecycle.pulse import KubeletPulse
-from homelab_autoscaler.lifecycle.scopes import LiveScopes
-from homelab_autoscaler.lifecycle.which_machine import Machines
+from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.explain import explain_slot
 from kube_sandbox.kubelet.runtime import NotReadyYetError, StartError
 
 pytestmark = pytest.mark.faults
@@ -21,24 +21,26 @@ def begin(cluster, command, **script):
     cluster.script(command, "m", **script)
     claim = cluster.claim() if command == "on" else cluster.ready()
     if command == "off":
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     kind = "startup" if command == "on" else "shutdown"
     cluster.until("it has a pod", lambda: any(kind in pod.name for pod in cluster.pods()))
     return claim
 
 
 def explanation(cluster):
-    pulse = KubeletPulse(cluster.client, cluster.clock, 40)
-    scope = LiveScopes(cluster.client, pulse, cluster.clock, 60, Machines.listed([], [])).read("lab", "m")
-    return "\n".join(line.text for line in explained(scope, Settings()))
+    pulse = HeartbeatTracker(cluster.client, cluster.clock, 40)
+    scope = UncachedSnapshotReader(cluster.client, pulse, cluster.clock, 60, MachineIdentifier.from_lists([], [])).read(
+        "lab", "m"
+    )
+    return "\n".join(line.text for line in explain_slot(scope, Settings()))
 
 
 def silent_about(words, cluster, claim):
     places = {
-        "claim": cluster.fresh(claim).status,
+        "claim": cluster.refetch(claim).status,
         "slot": cluster.slot().status,
         "explain": explanation(cluster),
-        "event": [entry.message for entry in cluster.said],
+        "event": [entry.message for entry in cluster.reported],
     }
     return [place for place, said in places.items() if words not in str(said)]
 
@@ -63,12 +65,12 @@ def test_the_reason_is_said_at_once_and_the_verdict_comes_with_the_end(cluster, 
 
     since = cluster.plane.server.store.revision
     cluster.run(100)
-    assert cluster.fresh(claim).live
+    assert cluster.refetch(claim).live
     assert not [one for one in cluster.writes(since) if one.name in {"m", claim.name} and one.subresource == "status"]
 
     cluster.until("the end", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=300, step=5)
     assert words in cluster.condition(cluster.slot(), "JobFailed").message
-    assert command not in commands_of_jobs(cluster)
+    assert command not in job_commands(cluster)
 
 
 @pytest.mark.slow
@@ -93,7 +95,7 @@ def test_a_pod_that_no_node_takes_says_so_until_one_does(cluster):
     assert silent_about("Unschedulable: 0/", cluster, claim) == []
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert not any(cluster.condition(one, "Waiting") for one in (cluster.slot(), cluster.fresh(claim)))
+    assert not any(cluster.condition(one, "Waiting") for one in (cluster.slot(), cluster.refetch(claim)))
 
 
 @pytest.mark.parametrize(

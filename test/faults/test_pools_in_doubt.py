@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from virtual.rest import commands_of_jobs
+from virtual.queries import job_commands
 
 from homelab_api.v2alpha1 import Group, GroupCondition
 
@@ -20,7 +20,7 @@ def dark(cluster):
     claims = {name: cluster.claim(name) for name in NAMES}
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
     for name in NAMES[1:]:
-        cluster.in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.at(name).cut_power)
     cluster.until("suspect", lambda: suspect(cluster))
     return claims
 
@@ -38,7 +38,7 @@ def test_a_suspect_pool_says_so_and_is_itself_again_when_half_are_back(cluster, 
     assert "3 of 4 ready machines fell silent together" in suspect(cluster).message
     assert cluster.reasons("pool").count("PoolSuspect") == 1
     for name in NAMES[1:3]:
-        cluster.in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.at(name).press_button)
     cluster.until("recovered", lambda: not suspect(cluster), within=120)
     cluster.run(800)
     assert ended(cluster, dark) == ["m3"], "one machine that is gone is gone"
@@ -52,10 +52,10 @@ def test_what_a_suspect_pool_holds_up_goes_one_by_one_after_its_wait_and_wishes_
     cluster, dark, restarted
 ):
     seen = cluster.seconds
-    cluster.unclaim(dark["m0"])
+    cluster.delete_claim(dark["m0"])
     wanted = cluster.claim("spare")
     cluster.until("a boot and a withdrawal go on", lambda: cluster.phase(wanted) == "ready", within=300)
-    cluster.until("off", lambda: commands_of_jobs(cluster, "m0") == ["on", "off"], within=300)
+    cluster.until("off", lambda: job_commands(cluster, "m0") == ["on", "off"], within=300)
     if restarted:
         cluster.restart()
     window = cluster.settings.boot_window()
@@ -69,7 +69,7 @@ def test_what_a_suspect_pool_holds_up_goes_one_by_one_after_its_wait_and_wishes_
         cluster.run(1)
     times = sorted(at.values())
     assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), times
-    assert all(commands_of_jobs(cluster, name) == ["on"] for name in NAMES[1:])
+    assert all(job_commands(cluster, name) == ["on"] for name in NAMES[1:])
 
 
 def cut(cluster, count):
@@ -80,7 +80,7 @@ def cut(cluster, count):
     claims = {name: cluster.claim(name) for name in names}
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
     for name in names:
-        cluster.in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.at(name).cut_power)
     return claims
 
 
@@ -91,11 +91,11 @@ def test_when_half_are_back_the_others_have_a_whole_grace_to_follow(cluster):
     cluster.until("suspect", lambda: suspect(cluster))
     cluster.run(1000)
     for name in list(claims)[:5]:
-        cluster.in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.at(name).press_button)
         cluster.run(20)
     cluster.run(300)
     assert [cluster.phase(claim) for claim in claims.values()] == ["ready"] * 6
-    assert all(commands_of_jobs(cluster, name) == ["on"] for name in claims)
+    assert all(job_commands(cluster, name) == ["on"] for name in claims)
     cluster.run(cluster.settings.boot_window())
     assert ended(cluster, claims) == ["m5"], "the one that never came back is gone in the end"
 

@@ -5,7 +5,7 @@ move to the claim as it was read, and what is decided from the past is decided a
 """
 
 import pytest
-from virtual.rest import at_rest
+from virtual.queries import is_off_and_idle
 
 from kube_sandbox.apiserver import Fault
 
@@ -23,16 +23,16 @@ def test_a_boot_and_a_shutdown_with_reads_from_the_past_send_each_command_once(c
     cluster.machine()
     cluster.until("seen", lambda: cluster.slot().status.phase == "off")
     fault = Fault(kind="stale-read", resource=kind, user=OPERATOR, revisions=revisions, probability=0.5)
-    rule = cluster.in_loop(lambda: cluster.plane.server.faults.add(fault))
+    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(fault))
     claim = cluster.claim()
     cluster.until("a verdict", lambda: cluster.phase(claim) in {"ready", "failed"})
     served = cluster.phase(claim) == "ready"
     if served:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    hits = cluster.in_loop(lambda: cluster.plane.server.faults.hits(rule))
-    cluster.in_loop(lambda: cluster.plane.server.faults.remove(rule))
-    cluster.until("free", lambda: at_rest(cluster))
+    hits = cluster.call_in_loop(lambda: cluster.plane.server.faults.hits(rule))
+    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert hits
     assert served or revisions > 2
     assert cluster.commands() == (["on", "off"] if served else ["off"] if startup_released(cluster) else [])
@@ -50,14 +50,14 @@ def test_a_claim_withdrawn_while_reads_are_from_the_past_leaves_nothing_on(clust
     cluster.machine()
     cluster.until("seen", lambda: cluster.slot().status.phase == "off")
     fault = Fault(kind="stale-read", user=OPERATOR, revisions=revisions)
-    rule = cluster.in_loop(lambda: cluster.plane.server.faults.add(fault))
+    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(fault))
     claim = cluster.claim()
     if moment != "its boot begins":
         cluster.until("sent", lambda: "on" in cluster.commands(), step=0.2)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(60)
-    cluster.in_loop(lambda: cluster.plane.server.faults.remove(rule))
+    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands().count("on") <= 1
     assert cluster.commands()[-1:] in ([], ["off"])

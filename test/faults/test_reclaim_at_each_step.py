@@ -6,10 +6,10 @@ law go on from where it stands: nobody wants the machine any more, so it ends of
 """
 
 import pytest
-from lab.proxy import Asked
-from lab.steps import releases_job
-from virtual.cluster import Cluster
-from virtual.rest import at_rest
+from harness.faults.matchers import unsuspends_job
+from harness.faults.proxy import ProxyRequest
+from virtual.cluster import VirtualCluster
+from virtual.queries import is_off_and_idle
 
 from homelab_api.v2alpha1 import NodeReclaim
 
@@ -30,19 +30,19 @@ def boot(cluster):
 def shutdown(cluster):
     claim = cluster.ready()
     cluster.pod("workload")
-    return lambda: cluster.unclaim(claim)
+    return lambda: cluster.delete_claim(claim)
 
 
 def cancelled_boot(cluster):
     claim = cluster.claim()
     cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
-    return lambda: cluster.unclaim(claim)
+    return lambda: cluster.delete_claim(claim)
 
 
 def unwanted(cluster):
-    cluster.unclaim(cluster.ready())
-    cluster.until("free", lambda: at_rest(cluster))
-    return lambda: cluster.in_loop(lambda: cluster.at("m").press_button() and None)
+    cluster.delete_claim(cluster.ready())
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    return lambda: cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
 
 
 STORIES = [boot, shutdown, cancelled_boot, unwanted]
@@ -67,7 +67,7 @@ class Owner:
 
     def _count(self, asked, *, strike):
         if self._is_write(asked):
-            self.writes.append(Asked(*asked))
+            self.writes.append(ProxyRequest(*asked))
             if strike:
                 self._strike_if_due(asked)
 
@@ -76,12 +76,12 @@ class Owner:
             reclaim(self.cluster)
             self.commands = self.cluster.commands()
             self.released_then = any(not job.suspended and not job.finished for job in self.cluster.jobs())
-            self.released_then |= releases_job("")(Asked(*asked))
+            self.released_then |= unsuspends_job("")(ProxyRequest(*asked))
 
 
 def play(story, at=0, *, after=False):
     """Tell the story; returns the cluster's ledger and the owner's record."""
-    with Cluster() as cluster:
+    with VirtualCluster() as cluster:
         cluster.machine()
         cluster.start()
         cluster.until("seen", lambda: cluster.slot().status.phase == "off")
@@ -101,11 +101,11 @@ def hold_and_give_back(cluster, owner):
     sent = cluster.commands()[len(owner.commands) :]
     assert len(sent) <= int(owner.released_then), f"while the owner has the machine it is told {sent}"
     assert cluster.slot().status.phase == "reclaimed"
-    assert not [claim for claim in cluster.claims() if claim.live], "no claim outlives the owner's taking"
+    assert not [claim for claim in cluster.claims() if claim.active], "no claim outlives the owner's taking"
     before = cluster.commands()
     on = cluster.power() != "off"
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("given back", lambda: at_rest(cluster), within=4 * TTL)
+    cluster.until("released machines", lambda: is_off_and_idle(cluster), within=4 * TTL)
     assert set(cluster.commands()[len(before) :]) <= {"off"}
     assert not on or cluster.commands()[len(before) :] or cluster.node() is None
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from virtual.strikes import Strike
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod
@@ -53,7 +53,7 @@ def lead_from_it(cluster):
 def test_the_manager_clears_its_own_node_and_goes_last(cluster):
     lead_from_it(cluster)
     pod(cluster, "work", 5)
-    Strike(cluster, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills=True)
+    RequestHook(cluster, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills=True)
     ask(cluster)
     cluster.until("it is gone", lambda: cluster.get(Pod, "manager") is None, within=20)
     assert cluster.get(Pod, "work") is None
@@ -78,7 +78,7 @@ def test_the_only_node_that_can_run_the_manager_is_not_cleared(cluster, claim, u
     cluster.run(5)
     assert cluster.phase(claim) == "ready"
     assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
-    assert {said.name for said in cluster.said if said.reason == "NodeProtected"} == {"m", "node-m", "hours"}
+    assert {said.name for said in cluster.reported if said.reason == "NodeProtected"} == {"m", "node-m", "hours"}
     assert config(cluster) is None
 
 
@@ -99,8 +99,8 @@ def test_a_reclaim_by_hand_of_that_node_ejects_when_the_manager_has_another(clus
 @pytest.mark.requirement("RECLAIM-18")
 def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, claim):
     pod(cluster, "slow", 600, terminationGracePeriodSeconds=600)
-    cluster.unclaim(claim)
-    cluster.until("evicted", lambda: cluster.get(Pod, "slow").marked, within=30)
+    cluster.delete_claim(claim)
+    cluster.until("evicted", lambda: cluster.get(Pod, "slow").deleting, within=30)
     ask(cluster)
     cluster.until("gone", lambda: cluster.get(Pod, "slow") is None, within=5)
 
@@ -109,7 +109,7 @@ def test_a_pod_that_a_drain_has_evicted_loses_the_rest_of_its_grace(cluster, cla
 @pytest.mark.requirement("RECLAIM-32")
 def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
     assert config(cluster) is not None
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("its node is gone", lambda: cluster.node() is None)
     cluster.until("no trace", lambda: config(cluster) is None, within=30)
 
@@ -119,9 +119,9 @@ def test_what_the_agent_was_told_goes_with_its_node(cluster, claim):
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("written", ["/nodes/node-m", "/configmaps/"])
 def test_a_manager_that_dies_while_it_takes_the_agent_away_leaves_no_trace_of_it(cluster, written):
-    strike = Strike(cluster, lambda method, target, _: method != "GET" and written in target, kills=True)
+    strike = RequestHook(cluster, lambda method, target, _: method != "GET" and written in target, kills=True)
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": []}}))
-    cluster.until("dead", lambda: strike.struck, within=5)
+    cluster.until("dead", lambda: strike.triggered, within=5)
     cluster.restart()
     cluster.run(5)
     assert config(cluster) is None

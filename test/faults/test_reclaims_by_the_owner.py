@@ -4,18 +4,18 @@ import json
 from contextlib import nullcontext
 
 import pytest
-from virtual.locks import lock
-from virtual.operator import holding
-from virtual.rest import commands_of_jobs
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.operator import pause_watch_events
+from virtual.queries import job_commands
+from virtual.request_hooks import RequestHook, is_job_creation
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
-from homelab_autoscaler.cli import give_back as cli_return
-from homelab_autoscaler.cli import reclaim as cli_reclaim
-from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
+from homelab_autoscaler.cli.commands import reclaim as cli_return
+from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.reclaim.config_map import config_map_name
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.kubelet.node_agent import NodeAgent
@@ -76,7 +76,7 @@ def test_a_machine_that_is_given_back_serves_again_without_having_been_off(works
     cluster.until("held", lambda: held(cluster), within=60)
     assert not cluster.increase()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("given back", lambda: reclaim(cluster) is None, within=10)
+    cluster.until("released machines", lambda: reclaim(cluster) is None, within=10)
     cluster.run(300)  # its owner may still sit there
     assert cluster.power() == "up"
     claim = cluster.claim()
@@ -135,9 +135,11 @@ def test_a_return_in_which_the_manager_dies_is_counted_all_the_same(workstation)
     cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
     ask(cluster)
     cluster.until("held", lambda: held(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
-    strike = Strike(cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills=True)
+    strike = RequestHook(
+        cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills=True
+    )
     cluster.schedule(schedule={"enabled": True})
-    cluster.until("given back", lambda: strike.struck, within=60)
+    cluster.until("released machines", lambda: strike.triggered, within=60)
     cluster.restart()
     cluster.until("back", lambda: reclaim(cluster) is None, within=60)
     cluster.run(60)
@@ -182,10 +184,10 @@ def test_git_gives_nothing_back_that_a_hand_took(workstation):
 def test_who_presses_the_button_of_their_own_machine_keeps_it(workstation):
     cluster = workstation
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off")
     cluster.run(300)
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: reclaim(cluster) is not None, within=300)
     assert reclaim(cluster).spec.source == "PowerButton"
     cluster.run(1800)
@@ -196,11 +198,11 @@ def test_who_presses_the_button_of_their_own_machine_keeps_it(workstation):
 @pytest.mark.slow
 def test_who_presses_the_button_keeps_the_machine_though_its_node_does_not_get_ready(workstation, monkeypatch):
     cluster = workstation
-    cluster.unclaim(cluster.ready())
+    cluster.delete_claim(cluster.ready())
     cluster.until("off", lambda: cluster.power() == "off" and cluster.node() is None)
     cluster.run(300)
     monkeypatch.setattr(NodeAgent, "set_ready", lambda agent, **said: None)  # it says what it said first
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: reclaim(cluster) is not None, within=600)
     assert cluster.node().condition("Ready").status == "False"
     cluster.run(1800)
@@ -213,10 +215,10 @@ def test_who_presses_the_button_keeps_the_machine_for_the_rest_of_a_window_from_
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
     cluster.run(5)
-    cluster.unclaim(cluster.claims()[0], reason="DeletedByHand")
+    cluster.delete_claim(cluster.claims()[0], reason="DeletedByHand")
     cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
     cluster.run(300)
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: held(cluster), within=300)
     cluster.run(1800)
     assert held(cluster)
@@ -229,7 +231,7 @@ def test_who_presses_the_button_keeps_the_machine_for_the_rest_of_a_window_from_
 
 def pending(cluster):
     """Somebody works at the slot, so its boot has not begun."""
-    lock(cluster, "scale-up", 300.0)
+    add_foreign_lock(cluster, "scale-up", 300.0)
     claim = cluster.claim()
     cluster.run(2)
     assert cluster.phase(claim) == "pending"
@@ -238,9 +240,9 @@ def pending(cluster):
 
 def about_to_start(cluster):
     """The startup Job was made, and nobody has let it run."""
-    strike = Strike(cluster, makes_shutdown_job, does=lambda: ask(cluster))  # the next Job, of whatever kind
+    strike = RequestHook(cluster, is_job_creation, action=lambda: ask(cluster))  # the next Job, of whatever kind
     cluster.claim()
-    cluster.until("its Job is made", lambda: strike.struck, step=0.1)
+    cluster.until("its Job is made", lambda: strike.triggered, step=0.1)
 
 
 def booting(cluster):
@@ -263,8 +265,8 @@ def at_the_gate(cluster):
 def draining(cluster):
     claim = cluster.ready()
     cluster.pod("work")
-    cluster.budget("never", {"app": "work"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("never", {"app": "work"})
+    cluster.delete_claim(claim)
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, step=0.2)
     ask(cluster)
 
@@ -272,14 +274,14 @@ def draining(cluster):
 def about_to_go_off(cluster):
     """The shutdown Job was made, and nobody has let it run."""
     claim = cluster.ready()
-    strike = Strike(cluster, makes_shutdown_job, does=lambda: ask(cluster))
-    cluster.unclaim(claim)
-    cluster.until("its Job is made", lambda: strike.struck)
+    strike = RequestHook(cluster, is_job_creation, action=lambda: ask(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("its Job is made", lambda: strike.triggered)
 
 
 def going_off(cluster):
-    cluster.unclaim(cluster.ready())
-    cluster.until("asked to go off", lambda: commands_of_jobs(cluster)[-1] == "off", step=0.1)
+    cluster.delete_claim(cluster.ready())
+    cluster.until("asked to go off", lambda: job_commands(cluster)[-1] == "off", step=0.1)
     ask(cluster)
 
 
@@ -294,7 +296,7 @@ def test_whatever_the_machine_is_doing_its_owner_gets_it_and_gives_it_back(works
     cluster = workstation
     cluster.group(deleteNodeObjects=False)  # so that there is a node to ask on while it is off
     if reached in {pending, about_to_start, booting}:
-        cluster.unclaim(cluster.ready())
+        cluster.delete_claim(cluster.ready())
         cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
         cluster.run(120)
     reached(cluster)
@@ -304,11 +306,11 @@ def test_whatever_the_machine_is_doing_its_owner_gets_it_and_gives_it_back(works
     assert cluster.commands() == sent, "no power command follows a request"
     assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations, "what was under way is over"
-    assert not [claim for claim in cluster.claims() if claim.live]
+    assert not [claim for claim in cluster.claims() if claim.active]
     assert not cluster.increase()
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.group(nodeReadinessTaints=[])
-    cluster.until("given back", lambda: reclaim(cluster) is None, within=10)
+    cluster.until("released machines", lambda: reclaim(cluster) is None, within=10)
     cluster.taint()
     claim = cluster.claim()
     cluster.until("serves again", lambda: cluster.phase(claim) == "ready", within=900)
@@ -374,7 +376,7 @@ def test_who_gives_the_machine_back_while_it_is_cleared_has_it_cleared_and_retur
     ask(cluster)
     cluster.until("ejecting", lambda: reclaim(cluster) is not None, step=0.1)
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("given back", lambda: reclaim(cluster) is None, within=60)
+    cluster.until("released machines", lambda: reclaim(cluster) is None, within=60)
     assert not asked(cluster)
     claim = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
@@ -402,7 +404,7 @@ def test_nothing_that_a_request_says_keeps_it_from_being_followed(workstation):
         assert 0 < len(found.spec.reason) <= 1024
         assert not [mark for mark in cluster.node().metadata.annotations if "reclaim-re" in mark]
         cluster.client.delete(NodeReclaim, "m", "lab")
-        cluster.until("given back", lambda: reclaim(cluster) is None, within=10)
+        cluster.until("released machines", lambda: reclaim(cluster) is None, within=10)
     assert cluster.commands() == ["on"]
 
 
@@ -425,9 +427,9 @@ def test_who_opts_out_while_the_machine_is_cleared_still_gets_it(workstation):
 def test_a_request_that_the_caches_do_not_show_keeps_the_machine_on(workstation):
     cluster = workstation
     claim = cluster.ready()
-    with holding(cluster.operator, CoreNode, NodeReclaim):
+    with pause_watch_events(cluster.operator, CoreNode, NodeReclaim):
         ask(cluster)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.run(300)
         assert cluster.commands() == ["on"]
     cluster.until("held", lambda: held(cluster), within=60)
@@ -479,7 +481,7 @@ def test_a_new_node_object_of_a_held_machine_is_closed_as_well(workstation):
     ask(cluster)
     cluster.until("held", lambda: held(cluster), within=60)
     cluster.client.delete(CoreNode, "node-m")
-    cluster.in_loop(lambda: cluster.at("m").reboot())
+    cluster.call_in_loop(lambda: cluster.at("m").reboot())
     cluster.until("registered anew", lambda: cluster.power() == "up" and cluster.node() is not None)
     cluster.pod("stray")
     cluster.until("cleared", lambda: cluster.get(Pod, "stray") is None, within=60)
@@ -551,7 +553,7 @@ def test_the_agent_is_where_a_machine_may_be_asked_for_and_nowhere_else(workstat
     cluster.until("held", lambda: held(cluster), within=60)
     assert not watched()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("given back", lambda: reclaim(cluster) is None, within=10)
+    cluster.until("released machines", lambda: reclaim(cluster) is None, within=10)
     cluster.run(5)
     assert watched()
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": []}}))
@@ -574,16 +576,16 @@ def test_the_commands_take_a_machine_and_return_it_with_its_schedule(workstation
     with pytest.raises(CommandError, match=r"with its owner already \(a game\)"):
         cli_reclaim.reclaim("m")
     cluster.until("held", lambda: held(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
-    cli_return.give_back("m", keep_disabled=keep_disabled)
+    cli_return.return_machine("m", keep_disabled=keep_disabled)
     assert ('schedule "hours" is followed again' in capsys.readouterr().out) is not keep_disabled
-    cluster.until("given back", lambda: reclaim(cluster) is None, within=10)
+    cluster.until("released machines", lambda: reclaim(cluster) is None, within=10)
     cluster.run(120)
     assert cluster.sm().spec.schedule.enabled is not keep_disabled
     assert any(str(claim.phase) == "ready" for claim in cluster.claims()) is not keep_disabled
     assert cluster.power() == "up"
     assert cluster.commands() == ["on"]
     with pytest.raises(CommandError, match="nothing is to be returned"):
-        cli_return.give_back("m")
+        cli_return.return_machine("m")
 
 
 # --- the Job by which a machine leaves --------------------------------------------------------------------------------
@@ -612,14 +614,14 @@ def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back
     cluster = workstation
     cluster.run(5)
     for _ in range(2):
-        cluster.in_loop(lambda: cluster.at("m").press_button())
+        cluster.call_in_loop(lambda: cluster.at("m").press_button())
         cluster.until("theirs", lambda: held(cluster), within=600)
         cluster.run(900)
         assert cluster.power() == "up"
-        cluster.in_loop(lambda: cluster.at("m").press_button())
+        cluster.call_in_loop(lambda: cluster.at("m").press_button())
         cluster.until("over", lambda: reclaim(cluster) is None, within=300)
         assert cluster.power() == "off"
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 @pytest.mark.slow
@@ -627,16 +629,16 @@ def test_who_switches_their_own_machine_off_again_has_ended_it_and_may_come_back
 def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "12:00", "to": "18:00"}]})
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: held(cluster), within=600)
     assert cluster.sm().spec.schedule.enabled
     ask(cluster)
     cluster.until("heard", lambda: not asked(cluster) and held(cluster), within=60)
     assert reclaim(cluster).spec.source == "Agent"
     assert not cluster.sm().spec.schedule.enabled
-    cluster.clock_at("12:30")
+    cluster.advance_to("12:30")
     assert held(cluster)
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 @pytest.mark.requirement("RECLAIM-56")
@@ -644,31 +646,33 @@ def test_a_program_of_the_owner_makes_more_of_a_pressed_button(workstation):
 def test_a_machine_that_was_on_before_its_window_stays_on_after_it(workstation, ready):
     """Also when its node is not Ready at the end: its kubelet speaks, so somebody may sit there."""
     cluster = workstation
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: held(cluster), within=600)
     cluster.schedule(schedule={"windows": [{"from": "10:00", "to": "11:00"}]}, gracefulShutdownTimeout="1m")
-    cluster.clock_at("10:30")
+    cluster.advance_to("10:30")
     assert cluster.sm().status.phase == "Active"
     assert not cluster.node().spec.unschedulable
-    cluster.clock_at("10:59")
-    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=ready))
-    cluster.clock_at("11:30")
+    cluster.advance_to("10:59")
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=ready))
+    cluster.advance_to("11:30")
     assert held(cluster)
     assert cluster.power() == "up"
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
 
 
 @pytest.mark.slow
 def test_a_machine_that_a_window_took_over_in_vain_is_still_its_owners(workstation):
     cluster = workstation
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: held(cluster), within=600)
     answer = json.dumps({"kind": "Status", "code": 403, "reason": "Forbidden", "message": "no claims today"}).encode()
-    cluster.refuse_by(lambda method, target: (403, answer) if method == "POST" and "/nodeclaims" in target else None)
+    cluster.intercept_requests(
+        lambda method, target: (403, answer) if method == "POST" and "/nodeclaims" in target else None
+    )
     cluster.schedule(schedule={"windows": [{"from": "10:00", "to": "10:05"}]})
-    cluster.clock_at("10:04")
+    cluster.advance_to("10:04")
     assert not held(cluster)
-    cluster.clock_at("11:30")
+    cluster.advance_to("11:30")
     assert held(cluster)
     assert cluster.power() == "up"
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []

@@ -3,7 +3,7 @@
 from functools import partial
 
 import pytest
-from virtual.strikes import Strike
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -27,7 +27,7 @@ class Nth:
 
 
 def serves(cluster):
-    ready = [claim for claim in cluster.claims() if str(claim.phase) == "ready" and claim.live]
+    ready = [claim for claim in cluster.claims() if str(claim.phase) == "ready" and claim.active]
     return bool(ready) and not cluster.node().spec.unschedulable and cluster.sm().status.phase == "Active"
 
 
@@ -61,21 +61,25 @@ def give_back(cluster):
 
 def dying_at(cluster, number, done):
     """Let the manager die after that write, and another one go on; False if it was done before that write."""
-    strike = Strike(cluster, Nth(number), kills=True)
+    strike = RequestHook(cluster, Nth(number), kills=True)
 
     def over():
-        if strike.struck and cluster.operator is not None and cluster.operator.client.transport.after == strike._strike:
+        if (
+            strike.triggered
+            and cluster.operator is not None
+            and cluster.operator.client.transport.after == strike._on_request
+        ):
             cluster.restart()
         return done()
 
     cluster.until("it ends as ever", over, within=300, step=0.5)
-    struck = strike.call_off()
+    struck = strike.cancel()
     cluster.run(5)
     return struck
 
 
 @pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("part", ["taken", "given back"])
+@pytest.mark.parametrize("part", ["taken", "released machines"])
 @pytest.mark.matrix
 def test_a_manager_that_dies_at_any_write_leaves_no_half_of_it(cluster, part):
     cluster.machine(slot={"killIfCommands": ["steam"]})

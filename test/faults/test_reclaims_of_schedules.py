@@ -1,7 +1,7 @@
 """What the schedule of a machine says and does while its owner takes it back. Virtual time."""
 
 import pytest
-from virtual.locks import lock
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
@@ -45,10 +45,10 @@ def scheduled(cluster, schedule=OPEN, **spec):
 
 
 def waiting(cluster):
-    cluster.unclaim(cluster.ready())
+    cluster.delete_claim(cluster.ready())
     cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
     cluster.run(120)
-    lock(cluster, "scale-down", 600)
+    add_foreign_lock(cluster, "scale-down", 600)
     cluster.schedule(schedule=OPEN)
     cluster.until("asked for", lambda: any(claim.status.attempt for claim in cluster.claims()))
 
@@ -69,13 +69,15 @@ def test_whether_its_machine_waits_serves_or_leaves_the_schedule_ends_switched_o
     cluster = workstation
     reached(cluster)
     cluster.pod("work")
-    cluster.budget("never", {"app": "work"})
+    cluster.create_pdb("never", {"app": "work"})
     ask(cluster)
     cluster.until("held", lambda: held(cluster), within=60)
     cluster.run(1)
     assert cluster.sm().status.phase == "Disabled"
     assert not cluster.sm().spec.schedule.enabled
-    told = [entry for entry in cluster.said if entry.name == "hours" and entry.reason.startswith("EmergencyReclaim")]
+    told = [
+        entry for entry in cluster.reported if entry.name == "hours" and entry.reason.startswith("EmergencyReclaim")
+    ]
     assert "EmergencyReclaimDisabledSchedule" in [entry.reason for entry in told]
     assert any("process-match: steam" in entry.message for entry in told)
 
@@ -87,9 +89,9 @@ def test_the_next_window_does_not_take_the_machine_again(workstation):
     scheduled(cluster, {"windows": [{"from": "09:00", "to": "09:30"}, {"from": "10:00", "to": "18:00"}]})
     ask(cluster)
     cluster.until("held", lambda: held(cluster), within=60)
-    cluster.clock_at("10:30")
+    cluster.advance_to("10:30")
     assert held(cluster)
-    assert not [claim for claim in cluster.claims() if claim.live]
+    assert not [claim for claim in cluster.claims() if claim.active]
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
 
@@ -99,12 +101,12 @@ def test_who_enables_the_schedule_outside_its_window_has_it_waiting_for_the_next
     scheduled(cluster, {"windows": [{"from": "09:00", "to": "09:10"}, {"from": "10:00", "to": "18:00"}]})
     ask(cluster)
     cluster.until("held", lambda: held(cluster), within=60)
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.schedule(schedule={"enabled": True})
-    cluster.until("given back", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
+    cluster.until("released machines", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
     cluster.run(1)
     assert cluster.sm().status.phase == "Inactive"
-    cluster.clock_at("10:10")
+    cluster.advance_to("10:10")
     assert serves(cluster)
 
 
@@ -152,7 +154,7 @@ def test_a_return_that_waits_says_so(workstation):
 def test_the_window_of_a_schedule_that_does_not_have_the_slot_takes_the_machine_from_nobody(workstation):
     cluster = workstation
     cluster.schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
-    cluster.in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
     cluster.until("theirs", lambda: held(cluster), within=300)
     cluster.schedule("younger", schedule=OPEN)
     cluster.run(30)

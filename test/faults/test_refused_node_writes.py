@@ -27,7 +27,7 @@ def test_a_gate_whose_writes_are_refused_ends_at_its_time_with_the_servers_words
     frozen(cluster, code=code)
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
-    failed = cluster.fresh(claim)
+    failed = cluster.refetch(claim)
     assert failed.status.reason == "ReadinessGateTimeout"
     assert WORDS in failed.status.message
     cluster.until("off", lambda: cluster.power() == "off", within=900)
@@ -67,11 +67,11 @@ def test_a_withdrawn_claim_whose_node_cannot_be_changed_ends_with_its_machine_of
     claim = cluster.ready()
     cluster.pod("app")
     frozen(cluster, "patch", "delete")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off", within=120)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert cluster.commands() == ["on", "off"]
-    assert any(WORDS in said.message for said in cluster.said if said.reason == "NodeDeleteRefused")
+    assert any(WORDS in said.message for said in cluster.reported if said.reason == "NodeDeleteRefused")
     assert cluster.node() is not None
 
 
@@ -79,27 +79,27 @@ def test_a_withdrawn_claim_whose_node_cannot_be_changed_ends_with_its_machine_of
 def test_a_boot_goes_on_over_an_old_node_object_that_cannot_be_deleted(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(120)
     frozen(cluster, "delete")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=1200)
     again = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=600)
-    assert any(WORDS in said.message for said in cluster.said if said.reason == "NodeDeleteRefused")
+    assert any(WORDS in said.message for said in cluster.reported if said.reason == "NodeDeleteRefused")
 
 
 def test_a_shutdown_that_is_called_off_says_when_its_cordon_cannot_be_lifted(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
     frozen(cluster)
-    again = cluster.claim_by_hand("again")
+    again = cluster.create_manual_claim("again")
     cluster.run(30)
-    assert any(WORDS in said.message for said in cluster.said if said.reason == "UncordonRefused")
+    assert any(WORDS in said.message for said in cluster.reported if said.reason == "UncordonRefused")
     assert not [key for key in cluster.slot().metadata.annotations if key == names.ANNOTATION_LOCK] or (
         cluster.slot().metadata.annotations[names.ANNOTATION_LOCK] == "scale-up"
     )
@@ -113,12 +113,12 @@ def test_a_slot_in_its_owners_hands_leaves_although_its_node_cannot_be_uncordone
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
     frozen(cluster)
     body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None, within=600)
-    assert any(WORDS in said.message for said in cluster.said if said.reason == "UncordonRefused")
+    assert any(WORDS in said.message for said in cluster.reported if said.reason == "UncordonRefused")

@@ -1,15 +1,15 @@
 """A Job that the API server takes and whose pods it refuses: told by the Job controller's event, after the release."""
 
 import pytest
-from virtual.refusing import Answer, Asked, Refuser
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.denials import DenialResponse, RequestDenier, RequestPattern
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, SlotCondition
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -52,24 +52,24 @@ def test_a_boot_whose_pod_is_refused_says_so_within_half_a_minute_and_is_tried_a
     assert refused(cluster.slot()) == "", "nobody is sure yet"
     cluster.run(20)
     assert words in refused(cluster.slot())
-    assert words in refused(cluster.fresh(claim))
+    assert words in refused(cluster.refetch(claim))
     assert cluster.jobs() == []
-    assert cluster.fresh(claim).status.power_requested_at is None
-    record = SlotDebt.read(cluster.slot())
+    assert cluster.refetch(claim).status.power_requested_at is None
+    record = PendingShutdown.read(cluster.slot())
     assert record is not None
-    assert not record.stands
+    assert not record.is_pending
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
     cluster.run(400)
     jobs = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
     assert len(jobs) == 2, "tried again at the idle resync, and not before"
-    said = [entry for entry in cluster.said if entry.reason == "Refused" and entry.kind == "Node"]
+    said = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
     assert len(said) == 1, "one refusal, and not one for each try"
     accept_pods(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=450)
     assert refused(cluster.slot()) == ""
-    assert refused(cluster.fresh(claim)) == ""
-    assert cluster.fresh(claim).status.attempt == 1
-    assert commands_of_jobs(cluster) == ["on"]
+    assert refused(cluster.refetch(claim)) == ""
+    assert cluster.refetch(claim).status.attempt == 1
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
@@ -78,18 +78,18 @@ def test_a_boot_whose_pods_are_refused_to_its_deadline_is_no_failed_boot_and_owe
     refuse_pods(cluster, words)
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
-    ended = cluster.fresh(claim)
+    ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
     assert words in ended.status.message
-    cluster.until("let go", lambda: not cluster.fresh(claim).committed, within=60)
+    cluster.until("let go", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(400)
     assert cluster.slot().status.last_claim.streak_at is None
     assert cluster.jobs() == []
     assert refused(cluster.slot()) == "", "nobody needs a pod any more"
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     accept_pods(cluster)
     assert cluster.ready()
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.parametrize("after", [10, 40, 200])
@@ -98,16 +98,16 @@ def test_a_claim_withdrawn_while_its_pods_are_refused_ends_without_any_command(c
     refuse_pods(cluster, words)
     claim = cluster.claim()
     cluster.run(after)
-    committed = cluster.fresh(claim).condition("MachineCommitted")
+    committed = cluster.refetch(claim).condition("MachineCommitted")
     assert (committed.status, committed.reason) == (
         ("True", "PowerRequested") if after == 10 else ("False", "PowerNotRequested")
     )
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
     accept_pods(cluster)
     cluster.run(600)
     assert cluster.jobs() == []
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     assert refused(cluster.slot()) == ""
 
 
@@ -128,7 +128,7 @@ def test_a_shutdown_whose_pod_is_refused_is_taken_back_and_tried_again_until_it_
         cluster.client.delete(type(claim), claim.name, "lab")
         cluster.start()
     else:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.pod("app")
     refuse_pods(cluster, words)
     cluster.until("said", lambda: words in refused(cluster.slot()), within=120)
@@ -136,34 +136,34 @@ def test_a_shutdown_whose_pod_is_refused_is_taken_back_and_tried_again_until_it_
     assert cluster.node().spec.unschedulable is not True
     assert not cluster.node().spec.taints
     assert [job for job in cluster.jobs() if "shutdown" in job.name] == []
-    ledger = ShutdownLedger.read(cluster.slot())
-    assert (ledger.releases, ledger.attempts, ledger.open) == ((), 0, False)
-    if cluster.fresh(claim) is not None:
-        assert cluster.fresh(claim).status.shutdown_attempts == 0
-        assert words in refused(cluster.fresh(claim))
+    ledger = ShutdownRecord.read(cluster.slot())
+    assert (ledger.start_times, ledger.attempts, ledger.in_progress) == ((), 0, False)
+    if cluster.refetch(claim) is not None:
+        assert cluster.refetch(claim).status.shutdown_attempts == 0
+        assert words in refused(cluster.refetch(claim))
     cluster.run(3600)
     assert not {"PowerFlapping", "NeedsHuman", "PowerUnknown"} & held(cluster)
     made = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
     assert len(made) <= 2 + 1 + 3600 / cluster.settings.idle_resync
-    said = [entry for entry in cluster.said if entry.reason == "Refused" and entry.kind == "Node"]
+    said = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
     assert len(said) == 1
     accept_pods(cluster)
-    cluster.until("off", lambda: at_rest(cluster), within=600)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
     assert refused(cluster.slot()) == ""
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
 
 
 def test_a_shutdown_whose_pods_are_refused_is_forgotten_when_the_machine_is_wanted_again(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     refuse_pods(cluster, QUOTA)
     cluster.until("said", lambda: QUOTA in refused(cluster.slot()), within=120)
-    again = cluster.claim_by_hand("again")
+    again = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=900)
     cluster.run(400)
     assert refused(cluster.slot()) == ""
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 def test_a_pod_that_is_taken_at_the_second_try_of_the_job_controller_is_a_boot_like_any_other(cluster):
@@ -174,7 +174,7 @@ def test_a_pod_that_is_taken_at_the_second_try_of_the_job_controller_is_a_boot_l
     accept_pods(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
     assert refused(cluster.slot()) == ""
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
@@ -184,7 +184,7 @@ def test_a_manager_that_starts_while_pods_are_refused_comes_to_the_same_end(clus
     refuse_pods(cluster, QUOTA)
     claim = claim or cluster.claim()
     if operation == "shutdown":
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.run(10)
     for _ in range(4):
         cluster.restart()
@@ -193,10 +193,10 @@ def test_a_manager_that_starts_while_pods_are_refused_comes_to_the_same_end(clus
     accept_pods(cluster)
     if operation == "boot":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=450)
-        assert commands_of_jobs(cluster) == ["on"]
+        assert job_commands(cluster) == ["on"]
     else:
-        cluster.until("off", lambda: at_rest(cluster), within=600)
-        assert commands_of_jobs(cluster) == ["on", "off"]
+        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+        assert job_commands(cluster) == ["on", "off"]
 
 
 def test_without_a_word_of_the_job_controller_a_job_without_a_pod_is_left_to_its_time(cluster, monkeypatch):
@@ -219,7 +219,7 @@ def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
     claim = cluster.claim()
     assert cluster.until("reported", lambda: QUOTA in refused(cluster.slot()), within=30) == 20
     assert "Error creating" not in refused(cluster.slot())
-    assert (cluster.jobs(), cluster.fresh(claim).status.power_requested_at) == ([], None)
+    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at) == ([], None)
 
 
 @pytest.mark.parametrize(
@@ -227,7 +227,11 @@ def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
     [('admission webhook "w" does not support dry run', ["off"]), ('admission webhook "w" denied the request', [])],
 )
 def test_rejected_dry_run_blocks_a_shutdown_unless_dry_runs_are_unsupported(cluster, message, commands):
-    cluster.refuse_by(Refuser([(Asked("POST", ".*/jobs", dry_run=True), Answer(400, "BadRequest", message))]).answer)
-    cluster.unclaim(cluster.ready(cluster.machine(boot_seconds=5.0)))
+    cluster.intercept_requests(
+        RequestDenier(
+            [(RequestPattern("POST", ".*/jobs", dry_run=True), DenialResponse(400, "BadRequest", message))]
+        ).respond
+    )
+    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0)))
     cluster.run(10)
-    assert commands_of_jobs(cluster) == ["on", *commands]
+    assert job_commands(cluster) == ["on", *commands]

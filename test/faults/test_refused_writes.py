@@ -5,31 +5,31 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import pytest
-from virtual.cluster import Cluster
-from virtual.refusing import WAYS, Asked, Refuser
-from virtual.rest import commands_of_jobs
+from virtual.cluster import VirtualCluster
+from virtual.denials import DENIAL_RESPONSES, RequestDenier, RequestPattern
+from virtual.queries import job_commands
 
 from homelab_api import names
-from homelab_autoscaler.claim.slot_lock import read_lock
+from homelab_autoscaler.slot.lock import read_lock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-JOBS = Asked("POST", r".*/jobs")
-FINALIZER = Asked("PATCH", r".*/nodeclaims/[^/]+")
+JOBS = RequestPattern("POST", r".*/jobs")
+FINALIZER = RequestPattern("PATCH", r".*/nodeclaims/[^/]+")
 
 
 @pytest.fixture
-def cluster() -> Iterator[Cluster]:
-    with Cluster() as cluster:
+def cluster() -> Iterator[VirtualCluster]:
+    with VirtualCluster() as cluster:
         yield cluster
 
 
 @pytest.fixture
-def refuser(cluster: Cluster) -> Refuser:
-    refuser = Refuser()
-    cluster.refuse_by(refuser.answer)
+def refuser(cluster: VirtualCluster) -> RequestDenier:
+    refuser = RequestDenier()
+    cluster.intercept_requests(refuser.respond)
     return refuser
 
 
@@ -41,38 +41,38 @@ def said(obj):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-158")
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", DENIAL_RESPONSES)
 def test_a_boot_whose_job_is_refused_says_so_at_once_and_heals(cluster, refuser, way):
     cluster.machine()
     cluster.start()
     cluster.run(5)
-    refuser.refuse(JOBS, WAYS[way])
+    refuser.deny(JOBS, DENIAL_RESPONSES[way])
     claim = cluster.claim()
     cluster.run(5)
-    words = WAYS[way].words
-    assert words in said(cluster.fresh(claim))[1]
+    words = DENIAL_RESPONSES[way].message
+    assert words in said(cluster.refetch(claim))[1]
     assert words in said(cluster.slot())[1]
     cluster.run(300)
-    events = [entry for entry in cluster.said if entry.reason == "Refused" and entry.kind == "Node"]
+    events = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
     assert len(events) == 1
     assert len(refuser.hits) < 20
     refuser.rules.clear()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=420)
-    assert said(cluster.fresh(claim)) is None
+    assert said(cluster.refetch(claim)) is None
     assert said(cluster.slot()) is None
-    assert cluster.fresh(claim).status.attempt == 1
+    assert cluster.refetch(claim).status.attempt == 1
 
 
 @pytest.mark.requirement("FIELD-158")
 def test_a_boot_that_was_refused_to_its_deadline_names_the_refusal_and_is_no_failed_boot(cluster, refuser):
     cluster.machine()
     cluster.start()
-    refuser.refuse(JOBS, WAYS["policy"])
+    refuser.deny(JOBS, DENIAL_RESPONSES["policy"])
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
-    ended = cluster.fresh(claim)
+    ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
-    assert WAYS["policy"].words in ended.status.message
+    assert DENIAL_RESPONSES["policy"].message in ended.status.message
     assert cluster.slot().status.last_claim.streak_at is None
 
 
@@ -84,24 +84,24 @@ def test_a_boot_that_never_had_a_job_owes_no_shutdown(cluster, refuser, request_
     """Its debt was written before its Job was refused; a command would go to a machine that nobody switched on."""
     cluster.machine()
     cluster.start()
-    refuser.refuse(request_, WAYS["policy"])
+    refuser.deny(request_, DENIAL_RESPONSES["policy"])
     claim = cluster.claim()
     cluster.run(60)
     assert names.ANNOTATION_POWER_DEBT in cluster.slot().metadata.annotations
     if withdrawn:
-        cluster.unclaim(claim)
-    cluster.until("over", lambda: not any(entry.live for entry in cluster.claims()), within=1000)
+        cluster.delete_claim(claim)
+    cluster.until("over", lambda: not any(entry.active for entry in cluster.claims()), within=1000)
     cluster.run(600)
     assert not read_lock(cluster.slot())
     assert cluster.increase(), "the slot is offered again, while the refusal lasts"
     refuser.rules.clear()
     cluster.until("ready", lambda: any(cluster.phase(entry) == "ready" for entry in cluster.claims()), within=1200)
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-159")
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", DENIAL_RESPONSES)
 @pytest.mark.matrix
 def test_nothing_is_drained_for_a_shutdown_job_that_is_refused(cluster, refuser, way):
     cluster.machine()
@@ -109,18 +109,18 @@ def test_nothing_is_drained_for_a_shutdown_job_that_is_refused(cluster, refuser,
     claim = cluster.ready()
     cluster.pod("app")
     cluster.run(30)
-    refuser.refuse(JOBS, WAYS[way])
-    cluster.unclaim(claim)
+    refuser.deny(JOBS, DENIAL_RESPONSES[way])
+    cluster.delete_claim(claim)
     cluster.run(3)
-    assert WAYS[way].words in said(cluster.slot())[1]
+    assert DENIAL_RESPONSES[way].message in said(cluster.slot())[1]
     cluster.run(1800)
     assert not cluster.node().spec.unschedulable
     assert [pod.name for pod in cluster.pods() if pod.name == "app"]
-    assert WAYS[way].words in said(cluster.fresh(claim))[1]
+    assert DENIAL_RESPONSES[way].message in said(cluster.refetch(claim))[1]
     slot = cluster.slot()
     assert not {"PowerFlapping", "NeedsHuman"} & {c.type for c in slot.status.conditions if c.status == "True"}
-    assert cluster.fresh(claim).status.shutdown_attempts == 0
+    assert cluster.refetch(claim).status.shutdown_attempts == 0
     assert len(refuser.hits) < 40
     refuser.rules.clear()
-    cluster.until("off", lambda: cluster.power() == "off" and cluster.fresh(claim) is None, within=1200)
+    cluster.until("off", lambda: cluster.power() == "off" and cluster.refetch(claim) is None, within=1200)
     assert said(cluster.slot()) is None

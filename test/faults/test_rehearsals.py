@@ -4,14 +4,14 @@ import json
 
 import pytest
 from virtual.cluster import VirtualClock
-from virtual.drivers import by_redfish
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
-from homelab_autoscaler.cli.failure import CommandError
-from homelab_autoscaler.cli.rehearse import Trial
+from homelab_autoscaler.cli.commands.rehearse import PowerCycleRunner
+from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -31,7 +31,7 @@ class DeskClock(VirtualClock):
 
 def rehearse(cluster, meanwhile=lambda: None, *, at_the_machine=True):
     clock = DeskClock(cluster, meanwhile)
-    Trial(cluster.client, clock, cluster.settings, cluster.slot()).play(at_the_machine=at_the_machine)
+    PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(at_the_machine=at_the_machine)
 
 
 def on_trial(cluster):
@@ -54,7 +54,7 @@ def take_back(cluster):
 @pytest.fixture
 def adopted(cluster):
     cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, slot=by_redfish("m"))
+    cluster.machine(on=True, slot=redfish_slot_spec("m"))
     cluster.until("adopted", lambda: serves(cluster))
     return cluster
 
@@ -65,7 +65,7 @@ def test_a_machine_that_serves_goes_and_comes_again_and_its_meter_says_what_to_s
         adopted.script("ask", "m", sends=0, says=f"done: asked [meter {3 if adopted.power() == 'off' else 61}.2 W]")
 
     rehearse(adopted, meanwhile)
-    assert (commands_of_jobs(adopted), serves(adopted), on_trial(adopted)) == (["off", "on"], ["Adopt"], False)
+    assert (job_commands(adopted), serves(adopted), on_trial(adopted)) == (["off", "on"], ["Adopt"], False)
     told = capsys.readouterr().out
     assert "spec.watts.idle of its slot to 61" in told
     assert "spec.watts.standby of its slot to 3" in told
@@ -74,7 +74,7 @@ def test_a_machine_that_serves_goes_and_comes_again_and_its_meter_says_what_to_s
 def test_a_machine_that_was_only_adopted_needs_somebody_at_its_button(adopted):
     with pytest.raises(CommandError, match="--at-the-machine"):
         rehearse(adopted, at_the_machine=False)
-    assert (commands_of_jobs(adopted), on_trial(adopted)) == ([], False)
+    assert (job_commands(adopted), on_trial(adopted)) == ([], False)
 
 
 def test_an_interrupted_command_has_the_machine_back_without_waiting_for_the_hour(adopted):
@@ -101,9 +101,11 @@ def test_the_manager_puts_the_machine_back_when_the_desk_is_gone(cluster, found)
     assert (cluster.power() == "off") == (found == "on")
     assert not cluster.increase()
     cluster.restart()
-    cluster.until("as found", lambda: serves(cluster) if found == "on" else at_rest(cluster), within=1200, step=10)
+    cluster.until(
+        "as found", lambda: serves(cluster) if found == "on" else is_off_and_idle(cluster), within=1200, step=10
+    )
     assert not on_trial(cluster)
-    assert commands_of_jobs(cluster) == (["on", "off", "on"] if found == "on" else ["on", "off"])
+    assert job_commands(cluster) == (["on", "off", "on"] if found == "on" else ["on", "off"])
 
 
 def test_an_owner_who_comes_meanwhile_keeps_the_machine(adopted):
@@ -117,7 +119,7 @@ def test_an_owner_who_comes_meanwhile_keeps_the_machine(adopted):
 def _budget(cluster):
     cluster.pod("web", labels={"app": "web"})
     cluster.run(10)
-    cluster.budget("web", {"app": "web"})
+    cluster.create_pdb("web", {"app": "web"})
 
 
 def _another(cluster):
@@ -133,7 +135,7 @@ OBJECTIONS = {
     "is to switch it on again": lambda c: c.pod("renamed", labels={names.LABEL_MANAGER: "true"}),
     "runs the manager": lambda c: c.pod("manager", labels={"app.kubernetes.io/name": "homelab-autoscaler"}),
     "is frozen": lambda c: mark(c, Group, "pool", annotations={names.ANNOTATION_FREEZE: "for ever"}),
-    "has it": lambda c: c.unclaim(c.claims()[0]),
+    "has it": lambda c: c.delete_claim(c.claims()[0]),
 }
 
 

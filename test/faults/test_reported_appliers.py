@@ -44,7 +44,7 @@ def test_a_whole_life_under_self_heal_is_a_life_without_it(cluster, prune, every
     for _ in range(2):
         claim = cluster.claim()
         git.pass_time(lambda claim=claim: cluster.phase(claim) == "ready", every=every)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         git.pass_time(lambda claim=claim: cluster.phase(claim) == "gone", every=every)
         cluster.run(180)
     assert cluster.commands() == ["on", "off", "on", "off"]
@@ -60,7 +60,7 @@ def test_what_git_leaves_out_is_filled_once_and_never_changes_again(cluster):
     before = cluster.slot().spec, cluster.get(Group, "least").spec
     claim = cluster.ready()
     cluster.run(3600)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert (cluster.slot().spec, cluster.get(Group, "least").spec) == before
     assert cluster.slot().metadata.generation == cluster.get(Group, "least").metadata.generation == 1
@@ -86,7 +86,7 @@ def test_a_shutdown_script_that_was_changed_in_git_is_the_one_that_runs_next(clu
     git = Applier(cluster)
     git.body["spec"]["shutdownPodSpec"] = {"image": "power-2", "command": ["off", "m"]}
     git.sync()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("it runs", lambda: "off" in cluster.commands())
     job = next(entry for entry in cluster.jobs() if "shutdown" in entry.name)
     assert cluster.raw("batch", "jobs", job.name)["spec"]["template"]["spec"]["containers"][0]["image"] == "power-2"

@@ -11,12 +11,12 @@ DEADLINE = 900.0  # of a claim that the provider makes for a pool without a prov
 @pytest.mark.requirement("CLAIM-134", "STATE-92", "FIELD-33")
 def test_a_machine_that_always_needs_a_little_longer_than_it_may_is_tried_three_times_and_rests(cluster):
     cluster.machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
-    cluster.keep_asking(1, 1700)
+    cluster.run_autoscaler(1, 1700)
     assert cluster.commands() == ["on", "off"] * 3, "each failed boot is reversed once, and then nothing is sent"
     assert cluster.condition(cluster.slot(), "Exhausted")
     assert cluster.reasons("m").count("Exhausted") == 1
     assert cluster.power() == "off"
-    cluster.keep_asking(1, 2900)
+    cluster.run_autoscaler(1, 2900)
     assert cluster.commands() == ["on", "off"] * 6, "after its rest the slot gets another streak, and not before"
 
 
@@ -42,10 +42,10 @@ def test_a_script_that_returns_at_once_gives_its_machine_as_much_time_as_one_tha
 @pytest.mark.requirement("CLAIM-114")
 def test_the_time_of_a_slots_own_startup_job_counts_for_its_machines_registration(cluster):
     cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
-    cluster.behave("m", boot_seconds=560.0)
+    cluster.set_behaviour("m", boot_seconds=560.0)
     claim = cluster.ready()
     assert cluster.commands() == ["on"]
-    assert cluster.fresh(claim).status.attempt == 1
+    assert cluster.refetch(claim).status.attempt == 1
 
 
 def test_the_wait_for_a_node_goes_on_where_it_was_when_the_manager_is_killed(cluster):
@@ -59,7 +59,7 @@ def test_the_wait_for_a_node_goes_on_where_it_was_when_the_manager_is_killed(clu
         cluster.restart()
     cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=60)
     assert 388 <= cluster.seconds - began <= 395
-    assert cluster.fresh(claim).status.message == "node node-m did not register within 6m30s"
+    assert cluster.refetch(claim).status.message == "node node-m did not register within 6m30s"
 
 
 @pytest.mark.slow
@@ -103,14 +103,14 @@ def test_a_pool_whose_machines_never_get_ready_never_has_more_of_them_on_than_as
 @pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_a_machine_that_joins_long_after_its_claim_was_collected_is_cordoned_and_switched_off(cluster):
     cluster.machine(boot_seconds=60)
-    cluster.behave("m", join_refused=True)
+    cluster.set_behaviour("m", join_refused=True)
     cluster.script("off", "m", sends=0, code=0)
     claim = cluster.claim(ttl_seconds_after_finished=120)
     cluster.until("the claim is collected", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "up", "its shutdown script lied"
     cluster.run(3600)
     cluster.scripts.scripts.clear()
-    cluster.behave("m", join_refused=False)
+    cluster.set_behaviour("m", join_refused=False)
     cluster.until("it joins", lambda: cluster.node() is not None)
     assert cluster.target() == 0
     cluster.until("off again", lambda: cluster.power() == "off", within=300)
@@ -146,7 +146,7 @@ def test_a_claim_deleted_just_before_its_node_joins_leaves_no_node_and_no_runnin
     claim = cluster.claim()
     cluster.until("booting", lambda: cluster.power() == "booting")
     cluster.run(60 - before)
-    cluster.unclaim(claim, "DeletedByHand")
+    cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(300)
     assert cluster.power() == "off"

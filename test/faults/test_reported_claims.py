@@ -1,13 +1,13 @@
 """Requests that outlived their machines, and the reverse: kinds claim-leak and finalizer-deadlock."""
 
 import pytest
-from virtual.cluster import at_once
+from virtual.cluster import run_sync
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 
 
 @pytest.mark.slow
@@ -16,10 +16,10 @@ def test_a_deletion_that_cannot_proceed_says_why_and_pauses_between_streaks(clus
     cluster.machine()
     claim = cluster.ready()
     cluster.script("off", "m", image_missing=True)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(2400)
-    found = cluster.fresh(claim)
-    assert found.marked
+    found = cluster.refetch(claim)
+    assert found.deleting
     assert found.committed
     said = cluster.condition(found, ClaimCondition.NEEDS_HUMAN)
     assert "3 shutdown Jobs" in said.message
@@ -38,7 +38,7 @@ def test_a_claim_whose_boot_has_not_begun_vanishes_without_any_job(cluster):
     cluster.run(1)
     cluster.kill()
     claim = cluster.claim()
-    cluster.unclaim(claim, "CancelledByDecreaseTargetSize")
+    cluster.delete_claim(claim, "CancelledByDecreaseTargetSize")
     assert cluster.phase(claim) == "gone"
     cluster.start()
     cluster.run(600)
@@ -53,7 +53,7 @@ def test_a_claim_whose_startup_pod_never_ran_ends_although_no_machine_ever_came(
     claim = cluster.claim()
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
     cluster.run(30)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
     assert cluster.commands() == [], "nothing was asked of the machine"
     assert all(job.finished for job in cluster.jobs())
@@ -72,7 +72,7 @@ def test_a_ready_machine_whose_node_was_deleted_by_force_is_switched_off_after_o
         cluster.run(120)
         cluster.start()
     cluster.run(5)
-    assert cluster.condition(cluster.fresh(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
+    assert cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
     assert cluster.commands() == ["on"], "no power command before the grace is over"
     cluster.run(cluster.settings.boot_budget)
     assert cluster.reason(claim) == "MachineGone"
@@ -87,7 +87,7 @@ def test_a_finalizer_taken_off_by_hand_skips_no_power_off(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     assert cluster.phase(claim) == "gone"
     cluster.until("off", lambda: cluster.power() == "off", within=600)
     assert cluster.commands() == ["on", "off"]
@@ -98,11 +98,11 @@ def test_a_finalizer_taken_off_by_hand_skips_no_power_off(cluster):
 def test_a_deleted_claim_whose_machine_is_off_and_forgotten_needs_no_human(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("it seems off", lambda: cluster.node().condition("Ready").status == "Unknown")
     cluster.run(60)
     cluster.kill()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.client.delete(CoreNode, "node-m")
     cluster.start()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
@@ -114,14 +114,14 @@ def test_a_deleted_claim_whose_machine_is_off_and_forgotten_needs_no_human(clust
 def test_a_shutdown_script_that_says_yes_and_does_nothing_releases_no_claim(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", power_off="lie")
-    cluster.unclaim(claim)
+    cluster.set_behaviour("m", power_off="lie")
+    cluster.delete_claim(claim)
     cluster.run(200)
-    found = cluster.fresh(claim)
+    found = cluster.refetch(claim)
     assert found.committed
     assert cluster.slot().status.phase == "draining"
     assert found.status.shutdown_attempts == 2, "one is over and its two minutes are, too"
-    cluster.behave("m", power_off="obey")
+    cluster.set_behaviour("m", power_off="obey")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands().count("off") == 3
 
@@ -131,11 +131,11 @@ def test_a_shutdown_script_that_says_yes_and_does_nothing_releases_no_claim(clus
 def test_without_the_operator_a_claim_is_freed_by_the_documented_annotation_once_it_runs_again(cluster):
     cluster.machine(boot_seconds=20)
     claim = cluster.ready(call=Call.MANUAL)
-    cluster.behave("m", power_off="refuse")
-    cluster.unclaim(claim)
+    cluster.set_behaviour("m", power_off="refuse")
+    cluster.delete_claim(claim)
     cluster.kill()
     cluster.run(300)
-    assert cluster.fresh(claim).marked
+    assert cluster.refetch(claim).deleting
     patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}}
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(patch))
     cluster.start()
@@ -166,7 +166,7 @@ def test_deleting_the_kind_of_claims_switches_their_machines_off_before_it_goes(
     cluster.ready("a")
     cluster.ready("b")
     target = resources.path(resources.CRDS, name="nodeclaims.infra.homecluster.dev")
-    at_once(cluster.plane.server.local().delete(target))
+    run_sync(cluster.plane.server.local().delete(target))
     cluster.until("off", lambda: cluster.power("a") == cluster.power("b") == "off")
     cluster.run(60)
     assert cluster.commands("a") == cluster.commands("b") == ["on", "off"]

@@ -18,7 +18,7 @@ def test_a_machine_whose_own_clock_is_a_month_off_boots_serves_and_goes_like_any
     claim = cluster.ready()
     cluster.run(3600)
     assert cluster.phase(claim) == "ready"
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off"]
 
@@ -81,9 +81,9 @@ class TestJumpsOfTheOperatorsClock:
         cluster.machine()
         claim = cluster.ready()
         cluster.pod("app")
-        cluster.budget("app", {"app": "app"})
+        cluster.create_pdb("app", {"app": "app"})
         began = cluster.seconds
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.run(10)
         jump(cluster, by, back_after)
         cluster.until("it is switched off", lambda: "off" in cluster.commands(), within=400, step=5)
@@ -98,7 +98,7 @@ class TestJumpsOfTheOperatorsClock:
         claim = cluster.ready()
         cluster.script("off", "m", seconds=60)
         jump(cluster, by)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("locked", lambda: any("lock" in key for key in cluster.slot().metadata.annotations), within=60)
         cluster.kill()
         if back_after is not None:
@@ -116,7 +116,7 @@ def test_an_operator_on_a_board_that_woke_in_another_year_boots_and_stops_machin
     cluster.start()
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300, step=5)
     assert cluster.commands() == ["on", "off"]
 
@@ -126,10 +126,10 @@ def test_a_drain_whose_taint_bears_a_time_to_come_ends_all_the_same(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
+    cluster.create_pdb("app", {"app": "app"})
     now = cluster.time.now()
     cluster.time.set(now + DECADE)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
     cluster.time.set(now)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900, step=5)
@@ -145,12 +145,12 @@ def test_ten_settled_slots_and_their_heartbeats_cause_no_write_in_half_an_hour(c
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims))
     cluster.run(300)
     since = cluster.plane.server.store.revision
-    passes = sum(cluster.operator.passes.values())
+    passes = sum(cluster.operator.reconcile_counts.values())
     cluster.run(1800)
     written = cluster.writes(since)
     assert any("system:node:" in write.user for write in written), "the kubelets were not silent"
     assert [str(write) for write in written if "manager" in write.user] == []
-    made = sum(cluster.operator.passes.values()) - passes
+    made = sum(cluster.operator.reconcile_counts.values()) - passes
     assert made <= 10 * 2 * (1800 / cluster.settings.idle_resync) * 2.5
 
 
@@ -166,8 +166,8 @@ def test_waits_end_when_their_objects_say_however_often_the_operator_restarts(cl
 
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
-    cluster.until("seen", lambda: cluster.condition(cluster.fresh(claim), ClaimCondition.MACHINE_OBSERVED_OFF))
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("seen", lambda: cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF))
     spend(cluster.settings.boot_budget - 15)
     assert cluster.phase(claim) == "ready"
     cluster.run(135)

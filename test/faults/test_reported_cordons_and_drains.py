@@ -1,7 +1,7 @@
 """Cordons without an owner, locks without an operation, drains without an end: kinds lock, cordon, drain-pdb."""
 
 import pytest
-from virtual.locks import lock
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -28,7 +28,7 @@ def locked(cluster):
 def test_a_lock_whose_owner_is_gone_is_taken_over_when_it_ends_and_not_before(cluster, kind):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, kind, 300)
+    add_foreign_lock(cluster, kind, 300)
     claim = cluster.claim()
     cluster.run(298)
     assert cluster.commands() == []
@@ -43,7 +43,7 @@ def test_a_lock_whose_owner_is_gone_is_taken_over_when_it_ends_and_not_before(cl
 def test_a_lock_of_the_leader_before_is_taken_over_at_once(cluster):
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-down", 300, "manager-0/0", lease=cluster.operator.leadership.lease_uid)
+    add_foreign_lock(cluster, "scale-down", 300, "manager-0/0", lease=cluster.operator.leadership.lease_uid)
     cluster.claim()
     cluster.run(5)
     assert cluster.commands() == ["on"]
@@ -54,11 +54,11 @@ def test_a_shutdown_that_is_called_off_takes_its_cordon_back_before_its_lock(clu
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
     since = cluster.plane.server.store.revision
-    again = cluster.claim_by_hand("again")
+    again = cluster.create_manual_claim("again")
     cluster.until("wanted again", lambda: not cluster.node().spec.unschedulable, within=10)
     cluster.until("ready", lambda: cluster.phase(again) == "ready")
     assert cluster.node().spec.taints == []
@@ -77,12 +77,12 @@ def test_an_operator_that_died_after_its_cordon_knows_that_the_cordon_is_its_own
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
     cluster.kill()
     if change == "claimed again":
-        again = cluster.claim_by_hand("again")
+        again = cluster.create_manual_claim("again")
     cluster.run(30)
     cluster.start()
     if change == "claimed again":
@@ -118,7 +118,7 @@ def test_a_foreign_cordon_that_stays_fails_the_boot_and_is_not_lifted_by_it(clus
     cluster.until("it registers", lambda: cluster.node() is not None)
     cordon(cluster)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=300)
-    assert "cordon" in cluster.fresh(claim).status.message
+    assert "cordon" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off")
     cluster.run(60)
     assert cluster.node().spec.unschedulable
@@ -154,8 +154,8 @@ def test_a_drain_that_waits_for_a_budget_says_for_which_pod(cluster):
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.run(60)
     slot = cluster.slot()
     assert slot.status.phase == "draining"
@@ -175,7 +175,7 @@ def test_a_node_object_that_is_kept_comes_back_without_our_marks(cluster):
     cluster.group(deleteNodeObjects=False)
     cluster.machine()
     first = cluster.ready()
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
     assert cluster.node().spec.unschedulable
     second = cluster.claim()
@@ -198,11 +198,11 @@ def test_a_kubelet_that_runs_without_a_node_object_fails_one_boot_and_serves_the
     cluster.start()
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
-    assert "did not register" in cluster.fresh(claim).status.message
+    assert "did not register" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off", within=300)
-    cluster.keep_asking(1, 300)
+    cluster.run_autoscaler(1, 300)
     assert cluster.power() == "up"
-    assert [str(entry.phase) for entry in cluster.claims() if entry.live] == ["ready"]
+    assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
 
 
 @pytest.mark.slow
@@ -211,10 +211,10 @@ def test_pods_of_a_dead_machine_with_a_full_budget_do_not_hold_its_claim(cluster
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.run(90)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
     assert cluster.power() == "off"
 
@@ -228,10 +228,10 @@ def test_a_budget_that_never_allows_an_eviction_holds_a_machine_no_longer_than_t
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("app", {"app": "app"})
+    cluster.create_pdb("app", {"app": "app"})
     began = cluster.seconds
     if what == "claim":
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     else:
         cluster.client.delete(Node, "m", "lab")
     cluster.until("the command is sent", lambda: "off" in cluster.commands())
@@ -248,7 +248,7 @@ def test_an_api_error_during_a_drain_is_no_drain_that_is_done(cluster):
     claim = cluster.ready()
     cluster.pod("app")
     cluster.plane.server.faults.add(Fault(kind="error", verb="list", resource="pods", user="*manager*"))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(600)
     assert cluster.commands() == ["on"]
     assert cluster.phase(claim) == "ready"

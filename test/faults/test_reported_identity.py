@@ -5,7 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
-from homelab_autoscaler.provider.pool import NodeRef
+from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox.kubelet.node_agent import NodeSpec
@@ -62,7 +62,7 @@ def test_every_instance_is_named_by_its_nodes_own_id_and_finds_its_group(cluster
 @pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_a_machine_that_is_refused_by_the_cluster_is_told_apart_from_one_that_never_came_on(cluster):
     cluster.machine(join_refused=True)
-    cluster.keep_asking(1, 1500)
+    cluster.run_autoscaler(1, 1500)
     assert cluster.commands() == ["on", "off"] * 3
     failed = [claim for claim in cluster.claims() if str(claim.phase) == "failed"]
     assert all("did not register" in claim.status.message for claim in failed)
@@ -75,12 +75,12 @@ def test_a_second_machine_under_the_same_name_makes_nobody_believe_that_the_firs
     cluster.machine()
     claim = cluster.ready()
     twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().changed({"boot_seconds": 1.0}), initially_on=True)
-    cluster.in_loop(lambda: cluster.room.fleet.add(twin) and None)
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(twin) and None)
     cluster.run(60)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(1500)
     assert cluster.power() == "off"
-    assert cluster.fresh(claim).committed, "the node is still Ready: somebody has to look"
+    assert cluster.refetch(claim).committed, "the node is still Ready: somebody has to look"
     assert "3 shutdown Jobs" in cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).message
     assert cluster.commands().count("off") == 3
     assert cluster.node() is not None
@@ -94,7 +94,7 @@ def test_a_node_left_by_an_earlier_machine_never_confuses_the_autoscaler(cluster
     cluster.machine()
     first = cluster.ready()
     earlier = cluster.node().spec.provider_id
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
     second = cluster.ready()
     present = cluster.node().spec.provider_id
@@ -113,10 +113,10 @@ def test_the_end_of_a_superseded_claim_leaves_the_machine_of_its_successor_alone
     cluster.machine()
     old = cluster.ready()
     cluster.run(2)
-    new = cluster.claim_by_hand("by-hand")
+    new = cluster.create_manual_claim("by-hand")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.reason(old) == "Superseded"
-    cluster.unclaim(old)
+    cluster.delete_claim(old)
     cluster.run(7200)
     assert cluster.phase(old) == "gone"
     assert cluster.phase(new) == "ready"
@@ -142,7 +142,7 @@ def test_a_node_object_goes_only_after_its_machine_is_off(cluster, what):
     if what == "slot":
         cluster.client.delete(Node, "m", "lab")
     else:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(60)
     assert gone == ["off"]
@@ -156,7 +156,7 @@ def test_a_node_that_was_deleted_and_comes_back_within_the_grace_costs_nothing(c
     cluster.client.delete(CoreNode, "node-m")
     cluster.run(300)
     assert cluster.phase(claim) == "ready"
-    cluster.in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.at("m").reboot)
     cluster.until("it registers again", lambda: cluster.node() is not None)
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
@@ -167,11 +167,11 @@ def test_a_node_that_was_deleted_and_comes_back_within_the_grace_costs_nothing(c
 @pytest.mark.slow
 def test_a_claim_deleted_and_made_again_under_its_name_is_another_claim(cluster):
     cluster.machine()
-    first = cluster.claim_by_hand("mine")
+    first = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(first) == "ready")
     cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(NodeClaim, "mine", "lab")
-    second = cluster.claim_by_hand("mine")
+    second = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(second) == "ready", within=900)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
@@ -200,7 +200,7 @@ def test_two_machines_whose_kubelets_say_one_provider_id_serve_on_and_both_slots
     for _ in range(180):  # half an hour of an autoscaler that knows no node of that id
         cluster.run(10)
         ref = NodeRef(placeholder, placeholder, {names.ANNOTATION_FAKE_NODE_REASON: "unregistered"})
-        assert cluster.provider()[1].delete("pool", [ref], told=told.append) == []
+        assert cluster.provider()[1].delete("pool", [ref], warn=told.append) == []
     assert len(told) == 180
     assert "which node node-a has too" in told[0]
     assert cluster.target() == 2

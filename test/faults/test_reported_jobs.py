@@ -29,7 +29,7 @@ def test_a_finished_job_that_was_swept_away_is_not_run_again(cluster, when):
         sweep(cluster)
         cluster.operator.resync()
         cluster.run(900)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     if when == "during the shutdown":
         cluster.until("it is over", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()))
         cluster.run(1)
@@ -51,7 +51,7 @@ def test_a_pod_that_is_lost_after_its_command_was_sent_is_not_replaced(cluster, 
     cluster.script(command, "m", seconds=60)
     if command == "off":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     cluster.until("the command was sent", lambda: command in cluster.commands())
     pod = next(entry for entry in cluster.pods() if entry.status.phase == "Running")
     cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
@@ -73,7 +73,7 @@ def test_a_shutdown_job_never_runs_on_a_machine_of_a_pool_even_if_there_is_no_ot
     cluster.machine()
     claim = cluster.ready()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(1700)
     assert cluster.commands() == ["on"]
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)

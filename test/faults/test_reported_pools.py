@@ -59,7 +59,7 @@ def test_a_status_write_that_fails_once_is_made_again_from_a_fresh_read(cluster,
     setattr(wire, "after" if failure == "reply lost" else "before", strike)
     claim = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert len(struck) >= 5
     assert cluster.commands() == ["on", "off"]
@@ -73,11 +73,11 @@ def test_a_whole_pool_that_goes_silent_for_twenty_minutes_loses_nothing(cluster)
     names = pool(cluster, 4)
     claims = all_ready(cluster, names)
     for name in names:
-        cluster.behave(name, kubelet_hung=True)
+        cluster.set_behaviour(name, kubelet_hung=True)
     cluster.run(1200)
     assert [cluster.phase(claim) for claim in claims] == ["ready"] * 4
     for name in names:
-        cluster.behave(name, kubelet_hung=False)
+        cluster.set_behaviour(name, kubelet_hung=False)
     cluster.run(600)
     assert [cluster.phase(claim) for claim in claims] == ["ready"] * 4
     assert [cluster.commands(name) for name in names] == [["on"]] * 4
@@ -89,13 +89,13 @@ def test_a_whole_pool_that_goes_silent_for_twenty_minutes_loses_nothing(cluster)
 def test_a_machine_that_was_cut_off_for_long_is_seen_when_it_returns_and_switched_off(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", kubelet_hung=True)
+    cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(1320)
     assert cluster.phase(claim) == "failed"
     assert cluster.power() == "up"
     assert cluster.commands() == ["on"], "nobody withdrew anything: no command without a sign of life"
     assert cluster.node() is not None
-    cluster.behave("m", kubelet_hung=False)
+    cluster.set_behaviour("m", kubelet_hung=False)
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.until("forgotten", lambda: cluster.node() is None, within=300)
     assert cluster.commands() == ["on", "off"]
@@ -107,9 +107,9 @@ def test_a_hung_machine_whose_claim_is_withdrawn_is_told_to_go_off(cluster):
     """Off, hung and cut off look alike. Only the first one needs no command, and takes no harm from one."""
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", kubelet_hung=True)
+    cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(120)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.until("off", lambda: cluster.power() == "off", within=60)
     assert cluster.commands() == ["on", "off"]
@@ -119,10 +119,10 @@ def test_a_hung_machine_whose_claim_is_withdrawn_is_told_to_go_off(cluster):
 def test_a_machine_that_cannot_be_reached_is_told_once_and_holds_its_withdrawn_claim_no_longer(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.script("off", "m", code=1, sends=0)
     cluster.run(120)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     took = cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert took <= cluster.settings.job_timeout + 60
     assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == 1
@@ -133,15 +133,15 @@ def test_a_machine_that_cannot_be_reached_is_told_once_and_holds_its_withdrawn_c
 def test_a_silent_machine_that_no_shutdown_job_could_tell_holds_its_withdrawn_claim_for_all_of_them(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.script("off", "m", image_missing=True)
     cluster.run(120)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     took = cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=3600)
     attempts = cluster.settings.max_attempts
     assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == attempts
     assert took <= attempts * (cluster.settings.job_timeout + 120)
-    ends = [entry.message for entry in cluster.said if entry.reason == "ShutdownJobTimeout"]
+    ends = [entry.message for entry in cluster.reported if entry.reason == "ShutdownJobTimeout"]
     assert len(ends) == attempts
     assert all(message.endswith("no container of it ever ran") for message in ends)
     assert cluster.increase(), "the slot is free"
@@ -155,13 +155,13 @@ def created_jobs(cluster):
 def test_a_hung_machine_that_is_asked_for_again_is_brought_back_by_way_of_off(cluster):
     cluster.machine()
     claim = cluster.ready()
-    cluster.behave("m", kubelet_hung=True)
+    cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
-    cluster.keep_asking(1, 500)
+    cluster.run_autoscaler(1, 500)
     assert cluster.commands()[:3] == ["on", "on", "off"]
-    cluster.behave("m", kubelet_hung=False)
-    cluster.keep_asking(1, 300)
-    assert [str(entry.phase) for entry in cluster.claims() if entry.live] == ["ready"]
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run_autoscaler(1, 300)
+    assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
 
 
 @pytest.mark.slow
@@ -171,11 +171,11 @@ def test_a_power_cut_of_everything_with_the_operator_last_causes_no_storm(cluste
     names = pool(cluster, 4)
     claims = all_ready(cluster, names)
     for name in names:
-        cluster.in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.at(name).cut_power)
     cluster.kill()
     cluster.run(return_after)
     for name in names:
-        cluster.in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.at(name).press_button)
     cluster.run(30)
     cluster.start()
     cluster.run(1200)
@@ -191,9 +191,9 @@ def test_a_machine_that_reboots_by_itself_keeps_its_claim_and_hears_no_command(c
     cluster.machine("a")
     cluster.machine("b")
     claim = cluster.ready("a")
-    cluster.behave("a", boot_seconds=240)
-    cluster.in_loop(cluster.at("a").reboot)
-    granted = cluster.keep_asking(1, 600)
+    cluster.set_behaviour("a", boot_seconds=240)
+    cluster.call_in_loop(cluster.at("a").reboot)
+    granted = cluster.run_autoscaler(1, 600)
     assert granted == 0, "the target already counts the machine that is on its way back"
     assert cluster.phase(claim) == "ready"
     assert cluster.slot("a").status.phase == "ready"
@@ -209,7 +209,7 @@ def test_the_machine_that_the_operator_runs_on_is_switched_off_only_after_it_has
     cluster.kill()
     cluster.assembly = replace(cluster.assembly, own_node="node-m")
     cluster.start()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(900)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable

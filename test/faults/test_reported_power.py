@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime.errors import TransportError
 def test_an_accepted_power_off_is_no_machine_that_is_off(cluster):
     cluster.machine(stop_seconds=65)
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("the Job is over", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()))
     cluster.run(55)
     assert cluster.power() == "stopping"
@@ -56,7 +56,7 @@ def test_whatever_a_script_says_the_exit_code_and_the_observation_decide(cluster
         assert cluster.reason(claim) == "StartupJobFailed"
     else:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.run(900)
@@ -68,7 +68,7 @@ def test_whatever_a_script_says_the_exit_code_and_the_observation_decide(cluster
 @pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49")
 def test_a_power_on_that_is_ignored_fails_its_claim_once_and_three_times_at_most(cluster):
     cluster.machine(power_on="lie")
-    granted = cluster.keep_asking(1, 1200)
+    granted = cluster.run_autoscaler(1, 1200)
     assert granted == 3
     assert cluster.commands().count("on") == 3
     assert cluster.slot().status.last_claim.attempt == 3
@@ -87,7 +87,7 @@ def test_a_node_whose_state_cannot_be_read_is_neither_off_nor_gone(cluster):
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
     cluster.operator.client.transport.before = lambda *_: None
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
@@ -116,7 +116,7 @@ def test_a_slot_whose_power_script_has_lost_its_credentials_parks_and_says_so(cl
 def test_boots_that_fail_at_once_grow_rare(cluster):
     cluster.machine()
     cluster.script("on", "m", sends=1, code=1)
-    cluster.keep_asking(1, 3600, every=5)
+    cluster.run_autoscaler(1, 3600, every=5)
     entries = cluster.room.ledger.entries("m")
     on = [datetime.fromisoformat(entry.time) for entry in entries if entry.command == "on"]
     assert len(on) == 6, "two streaks in the hour"
@@ -129,12 +129,12 @@ def test_a_claim_made_while_its_machine_is_being_switched_off_waits_its_turn_and
     cluster.machine(stop_seconds=20)
     first = cluster.ready()
     cluster.script("off", "m", seconds=30)
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.until("the shutdown runs", lambda: "off" in cluster.commands())
-    second = cluster.claim_by_hand("again")
+    second = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
     assert cluster.commands() == ["on", "off", "on"]
-    assert cluster.fresh(second).status.attempt == 1
+    assert cluster.refetch(second).status.attempt == 1
     assert _never_two_at_once(cluster)
 
 
@@ -159,9 +159,9 @@ def test_a_machine_switched_on_by_hand_is_cordoned_and_drained_before_it_is_swit
     cluster.machine()
     cluster.ready()
     claim = cluster.claims()[0]
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.phase(claim) == "gone")
-    cluster.in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.at("m").press_button)
     cluster.until("it joins and gets a pod", lambda: cluster.node() is not None)
     cluster.pod("app")
     cluster.until("off again", lambda: cluster.power() == "off", within=600)
@@ -177,11 +177,11 @@ def test_a_machine_that_a_person_woke_in_time_tells_job_and_start_apart(cluster)
     cluster.script("on", "m", sends=0)
     claim = cluster.claim()
     cluster.run(10)
-    cluster.in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.at("m").press_button)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     senders = [entry.sender for entry in cluster.room.ledger.entries("m")]
     assert senders == ["hand"]
-    found = cluster.fresh(claim)
+    found = cluster.refetch(claim)
     assert found.status.power_requested_at < found.status.ready_at
     assert found.status.job_name
 
@@ -193,10 +193,10 @@ def test_a_machine_that_needs_its_packet_more_than_once_wakes_by_a_script_that_r
     cluster.script("on", "m", sends=4, seconds=40)
     claim = cluster.claim()
     cluster.run(20)
-    cluster.behave("m", power_on="obey")
-    cluster.in_loop(lambda: cluster.at("m").command("on", "m-startup"))
+    cluster.set_behaviour("m", power_on="obey")
+    cluster.call_in_loop(lambda: cluster.at("m").command("on", "m-startup"))
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.fresh(claim).status.attempt == 1
+    assert cluster.refetch(claim).status.attempt == 1
 
 
 @pytest.mark.slow
@@ -205,12 +205,12 @@ def test_a_machine_that_does_not_wake_after_our_shutdown_leaves_the_work_to_anot
     cluster.machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
     cluster.machine("b", slot={"pricing": {"hourlyRate": "0.02"}})
     claim = cluster.ready("a")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.phase(claim) == "gone")
-    cluster.behave("a", power_on="lie")
-    cluster.keep_asking(1, 500)
+    cluster.set_behaviour("a", power_on="lie")
+    cluster.run_autoscaler(1, 500)
     assert cluster.power("b") == "up", "the first failure is enough"
-    cluster.keep_asking(2, 1600)
+    cluster.run_autoscaler(2, 1600)
     assert cluster.commands("a").count("on") == 1 + 3
     said = cluster.condition(cluster.slot("a"), SlotCondition.EXHAUSTED)
     assert "3 boots failed in a row" in said.message

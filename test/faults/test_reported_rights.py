@@ -45,7 +45,7 @@ def test_nothing_that_we_create_blocks_the_deletion_of_its_owner(cluster):
     """Blocking references need a right on the owner's finalizers wherever the admission plugin for them is on."""
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     second = cluster.ready()
     assert len(cluster.jobs()) >= 2

@@ -5,7 +5,7 @@ would keep a pass from running before it has seen its own writes, so this is wor
 """
 
 import pytest
-from virtual.operator import Died, holding
+from virtual.operator import OperatorKilled, pause_watch_events
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -40,13 +40,13 @@ def test_views_that_lag_through_a_boot_buy_one_machine_once(cluster, kind, leade
     assert cluster.increase()
     cluster.run(0.2)
     (claim,) = cluster.claims()
-    with holding(cluster.operator, kind):
+    with pause_watch_events(cluster.operator, kind):
         insist(cluster, 10)
         if leader_change:
             cluster.kill()
     if leader_change:
         cluster.start()
-        with holding(cluster.operator, kind):
+        with pause_watch_events(cluster.operator, kind):
             insist(cluster, 10)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)
     assert cluster.commands() == ["on"]
@@ -60,9 +60,9 @@ def test_views_that_lag_through_a_boot_buy_one_machine_once(cluster, kind, leade
 def test_views_that_lag_through_a_shutdown_send_one_command(cluster, kind):
     cluster.machine()
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(0.2)
-    with holding(cluster.operator, kind):
+    with pause_watch_events(cluster.operator, kind):
         insist(cluster, 20)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert cluster.commands() == ["on", "off"]
@@ -74,21 +74,21 @@ def test_views_that_lag_through_a_shutdown_send_one_command(cluster, kind):
 @pytest.mark.parametrize("seconds", [10, 60])
 def test_an_old_view_of_a_deleted_claim_does_nothing_to_the_machine_of_its_successor(cluster, seconds):
     cluster.machine()
-    first = cluster.claim_by_hand("mine")
+    first = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(first) == "ready")
     cluster.pod("app")
     cluster.kill()
     cluster.client.delete(NodeClaim, "mine", "lab")
     operator = cluster.start()
-    operator.before_turn()
-    operator.held.add(NodeClaim)
+    operator.sync_caches()
+    operator.paused_kinds.add(NodeClaim)
     forget(cluster, first)
-    second = cluster.claim_by_hand("mine")
+    second = cluster.create_manual_claim("mine")
     insist(cluster, seconds)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
-    assert [pod.name for pod in cluster.pods() if pod.name == "app" and not pod.marked] == ["app"]
-    operator.held.clear()
+    assert [pod.name for pod in cluster.pods() if pod.name == "app" and not pod.deleting] == ["app"]
+    operator.paused_kinds.clear()
     cluster.until("ready", lambda: cluster.phase(second) == "ready", within=900)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
@@ -105,19 +105,19 @@ def forget(cluster, claim):
 def test_what_happened_inside_a_gap_is_not_needed_to_get_to_the_same_end(cluster, what):
     cluster.machine()
     claim = cluster.ready()
-    with holding(cluster.operator, NodeClaim, CoreNode, Job):
+    with pause_watch_events(cluster.operator, NodeClaim, CoreNode, Job):
         if what == "a claim that came and went":
-            brief = cluster.claim_by_hand("brief")
+            brief = cluster.create_manual_claim("brief")
             cluster.run(5)
             cluster.client.delete(NodeClaim, brief.name, "lab")
         elif what == "a node that flickered":
-            cluster.behave("m", kubelet_hung=True)
+            cluster.set_behaviour("m", kubelet_hung=True)
             cluster.run(90)
             assert cluster.node().condition("Ready").status == "Unknown"
-            cluster.behave("m", kubelet_hung=False)
+            cluster.set_behaviour("m", kubelet_hung=False)
             cluster.until("Ready again", lambda: cluster.node().condition("Ready").status == "True")
         else:
-            cluster.unclaim(claim)
+            cluster.delete_claim(claim)
             cluster.run(120)
     cluster.run(1800)
     if what == "a Job that ended":
@@ -130,13 +130,13 @@ def test_what_happened_inside_a_gap_is_not_needed_to_get_to_the_same_end(cluster
 
 
 def test_a_group_that_arrives_after_its_slots_and_claims_changes_nothing_but_the_time(cluster):
-    cluster.operator.held.add(Group)
+    cluster.operator.paused_kinds.add(Group)
     cluster.machine(group="late")
     claim = cluster.claim()
     cluster.run(60)
     assert cluster.commands() == []
     cluster.group("late")
-    cluster.operator.held.clear()
+    cluster.operator.paused_kinds.clear()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
 
@@ -156,7 +156,7 @@ class Assassin:
             self._left -= 1
             if self._left == 0:
                 self.struck = True
-                raise Died
+                raise OperatorKilled
 
     def revive(self):
         """What a Deployment does."""
@@ -196,7 +196,7 @@ def _live(cluster, name, revive):
         return holds
 
     cluster.until("ready", reached("ready"), within=1800, step=2)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", reached("gone"), within=1800, step=2)
     cluster.until("resting", lambda: revive() or cluster.slot(name).status.phase == "off", within=900)
     cluster.run(60)
@@ -213,14 +213,14 @@ def test_a_ready_machine_is_not_failed_by_the_deadline_that_a_death_left_on_its_
 
     def strike(method, target, body):
         if method == "PATCH" and "/nodeclaims/" in target and b'"deadlineAt":null' in body:
-            raise Died
+            raise OperatorKilled
 
     wire.before = strike
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.fresh(claim).spec.deadline_at is not None
+    assert cluster.refetch(claim).spec.deadline_at is not None
     cluster.run(900)
     cluster.restart()
     cluster.run(60)
     assert cluster.phase(claim) == "ready"
-    assert cluster.fresh(claim).spec.deadline_at is None
+    assert cluster.refetch(claim).spec.deadline_at is None
     assert cluster.commands() == ["on"]

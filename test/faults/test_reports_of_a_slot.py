@@ -4,9 +4,8 @@ import json
 from datetime import timedelta
 
 import pytest
-from virtual.locks import lock
-from virtual.rest import at_rest, commands_of_jobs
-from virtual.told import OPERATOR, told, values, writes_of
+from virtual.queries import OPERATOR_USER, field_history, is_off_and_idle, job_commands, operator_writes_to, value_at
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -58,8 +57,8 @@ def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
         claim = cluster.ready()
     if truth == "draining":
         cluster.pod("stays")
-        cluster.budget("never", {"app": "stays"})
-        cluster.unclaim(claim)
+        cluster.create_pdb("never", {"app": "stays"})
+        cluster.delete_claim(claim)
     cluster.run(30)
     power = cluster.slot().status.power_state
     for said in SlotPhase:
@@ -70,10 +69,10 @@ def test_a_report_that_lies_moves_no_machine_and_is_put_right(cluster, truth):
         assert not cluster.condition(cluster.slot(), "InvalidSlot")
         assert not cluster.condition(cluster.slot(), "Exhausted")
     cluster.run(120)
-    assert commands_of_jobs(cluster) == ([] if truth == "off" else ["on"])
+    assert job_commands(cluster) == ([] if truth == "off" else ["on"])
     if truth == "draining":
-        cluster.until("off", lambda: at_rest(cluster))
-        assert commands_of_jobs(cluster) == ["on", "off"]
+        cluster.until("off", lambda: is_off_and_idle(cluster))
+        assert job_commands(cluster) == ["on", "off"]
     elif truth == "off":
         cluster.ready()
 
@@ -112,9 +111,9 @@ def test_a_life_is_told_in_order_by_ring_counts_and_times_and_is_there_when_ever
     cluster.run(1)
     began = cluster.clock.now()
     claim = cluster.ready(ttl_seconds_after_finished=120)
-    asked = cluster.fresh(claim)
+    asked = cluster.refetch(claim)
     cluster.run(600)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("collected", lambda: cluster.phase(claim) == "gone")
     cluster.run(700)
     assert cluster.claims() == []
@@ -145,8 +144,8 @@ def test_a_life_is_told_in_order_by_ring_counts_and_times_and_is_there_when_ever
 def marks(cluster):
     """What the slot said, one after the other, of its place in the autoscaler's target."""
     found = []
-    for write in writes_of(cluster, Node, "m"):
-        said = [entry for entry in told(write.after, "status.conditions") or [] if entry["type"] == "Autoscaler"]
+    for write in operator_writes_to(cluster, Node, "m"):
+        said = [entry for entry in value_at(write.after, "status.conditions") or [] if entry["type"] == "Autoscaler"]
         found += [entry["reason"] for entry in said if entry["reason"] not in found[-1:]]
     return found
 
@@ -161,7 +160,7 @@ def test_a_failed_claims_digest_keeps_its_deadline(cluster):
     last = cluster.slot().status.last_claim
     assert (last.phase, last.reason) == ("failed", "ReadinessGateTimeout")
     assert last.deadline_at == claim.spec.deadline_at
-    assert last.finished_at == cluster.fresh(claim).status.finished_at
+    assert last.finished_at == cluster.refetch(claim).status.finished_at
 
 
 # --- two writers --------------------------------------------------------------------------------------------------
@@ -172,17 +171,17 @@ def test_a_failed_claims_digest_keeps_its_deadline(cluster):
 def test_observed_power_and_the_report_that_follows_from_it_are_one_write(cluster):
     cluster.machine()
     cluster.run(1)
-    cluster.unclaim(cluster.ready())
-    cluster.until("off", lambda: at_rest(cluster))
-    cluster.in_loop(cluster.at("m").press_button)
+    cluster.delete_claim(cluster.ready())
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
     cluster.until("on by a hand", lambda: cluster.slot().status.power_state == "on")
     turns = [
         [
-            told(write.before, "status.phase"),
-            *(told(write.after, f"status.{field}") for field in ("powerState", "phase")),
+            value_at(write.before, "status.phase"),
+            *(value_at(write.after, f"status.{field}") for field in ("powerState", "phase")),
         ]
-        for write in writes_of(cluster, Node, "m")
-        if told(write.before, "status.powerState") != told(write.after, "status.powerState")
+        for write in operator_writes_to(cluster, Node, "m")
+        if value_at(write.before, "status.powerState") != value_at(write.after, "status.powerState")
     ]
     assert turns[0][1:] == ["off", "off"]  # a pass over the new slot may have seeded its phase
     assert [power for _, power, _ in turns] == ["off", "on", "off", "on"]
@@ -216,9 +215,9 @@ def test_a_claim_that_ends_with_nobody_at_the_node_is_reported_by_the_pass_over_
     """No node object exists, so no event of one comes: the pass that reads the end is the only witness."""
     cluster.machine()
     cluster.run(1)
-    lock(cluster, "scale-up", 3600, "somebody/9")
+    add_foreign_lock(cluster, "scale-up", 3600, "somebody/9")
     deadline = cluster.clock.now() + timedelta(seconds=120)
-    claim = cluster.claim_by_hand("mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"))
+    claim = cluster.create_manual_claim("mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"))
     cluster.run(60)
     assert cluster.slot().status.phase == "pending"
     cluster.operator.reconcilers["observation"] = _Deaf()
@@ -235,10 +234,10 @@ def test_a_pass_with_an_older_view_of_the_node_does_not_write_over_what_was_obse
     cluster.machine()
     claim = cluster.ready()
     cluster.pod("stays")
-    cluster.budget("never", {"app": "stays"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("never", {"app": "stays"})
+    cluster.delete_claim(claim)
     cluster.until("draining", lambda: cluster.slot().status.phase == "draining")
-    cluster.operator.held.add(CoreNode)
+    cluster.operator.paused_kinds.add(CoreNode)
     cluster.client.patch(
         Node, "m", "lab", MergePatch({"status": {"phase": "off", "powerState": "off"}}), subresource="status"
     )
@@ -247,7 +246,7 @@ def test_a_pass_with_an_older_view_of_the_node_does_not_write_over_what_was_obse
     for _ in range(5):
         ask_for_a_pass(cluster)
         cluster.run(1)
-    assert values(cluster, Node, "m", "status.phase", since) == []
+    assert field_history(cluster, Node, "m", "status.phase", since) == []
     assert cluster.slot().status.phase == "off"
 
 
@@ -296,7 +295,7 @@ def test_a_pool_reports_its_sizes_its_health_and_its_last_change_of_size(cluster
     cluster.until("failed", lambda: cluster.phase(failed) == "failed")
     cluster.run(1)
     assert cluster.get(Group, "pool").status.health == "degraded"
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(1)
     shrunk = cluster.get(Group, "pool").status
     assert (shrunk.target, shrunk.last_scale_action) == (0, "down: 1 → 0")
@@ -332,7 +331,7 @@ def test_a_life_changes_these_fields_and_no_others_and_leaves_no_state_on_the_sl
     cluster.script("on", "m", sends=0, code=1)
     failed = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(failed) == "failed")
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     cluster.scripts.scripts.clear()
     claim = cluster.ready(ttl_seconds_after_finished=120)
     assert set(cluster.slot().metadata.annotations) == before | {
@@ -340,15 +339,15 @@ def test_a_life_changes_these_fields_and_no_others_and_leaves_no_state_on_the_sl
         names.ANNOTATION_SHUTDOWN_LEDGER,
         names.ANNOTATION_POWER_DEBT,
     }
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
-    cluster.in_loop(cluster.at("m").press_button)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
     cluster.until("on", lambda: cluster.power() == "up")
-    cluster.until("off again", lambda: at_rest(cluster))
+    cluster.until("off again", lambda: is_off_and_idle(cluster))
     cluster.run(4000)
     changed = set()
     for write in cluster.writes():
-        if write.user == OPERATOR and write.type == "MODIFIED":
+        if write.user == OPERATOR_USER and write.type == "MODIFIED":
             allowed = WRITTEN.get((write.group, write.resource), set())
             wrong = [path for path in write.fields if not any(path.startswith(start) for start in allowed)]
             gone = "metadata.deletionTimestamp" in write.fields and write.verb == "delete"

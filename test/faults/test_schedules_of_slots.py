@@ -5,8 +5,8 @@ from datetime import timedelta
 from itertools import pairwise
 
 import pytest
-from virtual.cluster import START, Cluster, at_once
-from virtual.strikes import Strike
+from virtual.cluster import START, VirtualCluster, run_sync
+from virtual.request_hooks import RequestHook
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
@@ -43,7 +43,7 @@ def workstation(cluster):
 @pytest.fixture
 def serving(workstation):
     """The same, in its window."""
-    workstation.clock_at("09:05")
+    workstation.advance_to("09:05")
     workstation.until("serving", lambda: [str(claim.phase) for claim in live(workstation)] == ["ready"])
     workstation.run(1)
     return workstation
@@ -72,11 +72,11 @@ def test_a_machine_joins_when_its_window_opens_and_leaves_when_it_closes(worksta
     cluster = workstation
     assert phase(cluster) == "Inactive"
     assert told(cluster) == ("False", "OutsideWindow")
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     cluster.run(1)
     assert [str(claim.spec.call) for claim in live(cluster)] == ["Schedule"]
     cluster.until("serving", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(1)
     assert phase(cluster) == "ShuttingDown"
     cluster.run(57)
@@ -102,13 +102,13 @@ def test_a_manager_that_slept_into_a_window_opens_it_as_soon_as_it_hears_the_tim
 @pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
     cluster = serving
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(10)
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:30"}]})
     cluster.run(1)
     assert phase(cluster) == "Active"
     assert cluster.sm().status.shutdown_started_at is None
-    cluster.clock_at("09:30")
+    cluster.advance_to("09:30")
     cluster.run(59)
     assert live(cluster)  # a grace of its own, counted from its own end
     cluster.until("at rest", lambda: at_rest(cluster))
@@ -119,7 +119,7 @@ def test_a_window_that_opens_again_in_the_grace_keeps_the_machine(serving):
 @pytest.mark.requirement("SCHEDULE-9")
 def test_a_window_that_opens_again_in_the_drain_brings_the_machine_back(serving):
     cluster = serving
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(63)
     assert not live(cluster)
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
@@ -161,7 +161,7 @@ def test_the_kill_switch_ends_the_machine_at_once_and_keeps_it_away(serving):
 def test_a_claim_that_is_ended_by_hand_leaves_the_rest_of_the_window_alone(serving):
     cluster = serving
     (claim,) = live(cluster)
-    cluster.unclaim(claim, "DeletedByHand")
+    cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("at rest", lambda: at_rest(cluster))
     cluster.run(60)
     assert told(cluster) == ("False", "EndedByHand")
@@ -201,13 +201,13 @@ def test_on_demand_a_window_only_lets_others_ask(cluster):
     cluster.schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
     cluster.run(5)
     assert not cluster.increase()
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     cluster.run(30)
     assert cluster.commands() == []
     assert told(cluster) == ("True", "WaitingForClaims")
     assert cluster.increase()
     cluster.until("serving", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.until("at rest", lambda: at_rest(cluster))
     assert not cluster.increase()
     assert cluster.commands() == ["on", "off"]
@@ -238,7 +238,7 @@ def test_the_kill_switch_of_a_schedule_that_does_not_have_the_slot_ends_nothing(
 def test_a_manager_that_was_away_at_the_end_of_a_window_counts_the_grace_from_there(serving):
     cluster = serving
     cluster.kill()
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(45)
     cluster.start()
     cluster.run(5)
@@ -269,7 +269,7 @@ def test_a_slot_that_cannot_be_claimed_says_why_and_is_claimed_when_it_can(clust
 def test_a_schedule_that_cannot_be_read_neither_begins_nor_ends_anything(serving):
     cluster = serving
     cluster.schedule(schedule={"timezone": "Europe/Nowhere"})
-    cluster.clock_at("09:25")
+    cluster.advance_to("09:25")
     assert phase(cluster) == "Error"
     assert live(cluster)
     cluster.schedule(schedule={"timezone": "UTC"})
@@ -278,10 +278,10 @@ def test_a_schedule_that_cannot_be_read_neither_begins_nor_ends_anything(serving
 
 def test_a_manager_that_dies_with_its_claim_just_made_still_says_when_it_was_asked_for(workstation):
     cluster = workstation
-    strike = Strike(cluster, lambda method, target, _: method == "POST" and "/nodeclaims" in target, kills=True)
-    cluster.clock_at("09:05")
+    strike = RequestHook(cluster, lambda method, target, _: method == "POST" and "/nodeclaims" in target, kills=True)
+    cluster.advance_to("09:05")
     cluster.run(1)
-    assert strike.struck
+    assert strike.triggered
     cluster.restart()
     cluster.until("serving", lambda: phase(cluster) == "Active")
     (claim,) = live(cluster)
@@ -313,13 +313,13 @@ def test_a_machine_that_serves_costs_no_request_that_writes(serving):
 def test_a_machine_that_a_person_keeps_away_costs_no_write_and_no_look(workstation, change, lasting):
     cluster = workstation
     cluster.schedule(**change)
-    cluster.clock_at("09:06")
+    cluster.advance_to("09:06")
     assert phase(cluster) == lasting
-    sent, passes = len(cluster.operator.client.transport.writes), cluster.operator.passes["schedule"]
-    cluster.clock_at("09:19")
+    sent, passes = len(cluster.operator.client.transport.writes), cluster.operator.reconcile_counts["schedule"]
+    cluster.advance_to("09:19")
     assert phase(cluster) == lasting
     assert cluster.operator.client.transport.writes[sent:] == []
-    assert cluster.operator.passes["schedule"] == passes
+    assert cluster.operator.reconcile_counts["schedule"] == passes
 
 
 FORGED = {
@@ -355,7 +355,7 @@ def test_a_status_that_somebody_else_writes_keeps_no_machine_on_and_touches_no_o
 def test_a_grace_that_cannot_be_read_is_five_minutes_and_holds_no_machine(serving):
     cluster = serving
     cluster.schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(295)
     assert live(cluster)
     cluster.run(10)
@@ -371,15 +371,15 @@ def test_a_finalizer_that_somebody_adds_at_the_same_moment_is_not_lost(cluster):
     def add():
         cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"metadata": {"finalizers": [of_others]}}))
 
-    strike = Strike(
+    strike = RequestHook(
         cluster,
         lambda method, target, body: method == "PATCH" and "/scheduledmachines/" in target and b"finalizers" in body,
         before=True,
-        does=add,
+        action=add,
     )
     cluster.schedule()
     cluster.run(30)
-    assert strike.struck
+    assert strike.triggered
     assert sorted(cluster.sm().metadata.finalizers) == sorted([of_others, FINALIZER])
 
 
@@ -398,7 +398,7 @@ def test_a_window_that_somebody_opens_for_once_is_open_until_they_said(workstati
     cluster.run(2)
     assert told(cluster) == ("True", "Overridden")
     assert [str(claim.spec.call) for claim in live(cluster)] == ["Schedule"]
-    cluster.clock_at("09:03")
+    cluster.advance_to("09:03")
     cluster.run(2)
     assert (phase(cluster), told(cluster)) == ("ShuttingDown", ("False", "OutsideWindow"))
 
@@ -412,7 +412,7 @@ def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(servi
     assert live(cluster)  # it has its grace, as at any end
     cluster.until("at rest", lambda: at_rest(cluster))
     assert (phase(cluster), told(cluster)) == ("Inactive", ("False", "OutsideWindow"))
-    cluster.clock_at("09:12")
+    cluster.advance_to("09:12")
     cluster.until("back", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
     assert cluster.commands() == ["on", "off", "on"]
 
@@ -421,12 +421,12 @@ def test_a_window_that_somebody_closes_for_once_opens_again_when_they_said(servi
 @pytest.mark.requirement("SCHEDULE-24")
 def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_the_window(serving):
     cluster = serving
-    cluster.unclaim(live(cluster)[0], "NodeDeleted")
+    cluster.delete_claim(live(cluster)[0], "NodeDeleted")
     cluster.until("at rest", lambda: at_rest(cluster))
     assert cluster.sm().status.skip_until == cluster.time.now().replace(minute=20, second=0, microsecond=0)
-    cluster.clock_at("09:19")
+    cluster.advance_to("09:19")
     assert told(cluster) == ("False", "EndedByHand")
-    cluster.clock_at("09:21")
+    cluster.advance_to("09:21")
     assert cluster.sm().status.skip_until is None
     assert cluster.commands() == ["on", "off"]
 
@@ -434,10 +434,10 @@ def test_what_the_autoscaler_ends_after_it_was_ready_stays_away_for_the_rest_of_
 @pytest.mark.slow
 def test_what_the_autoscaler_ends_before_it_was_ready_is_asked_for_again(workstation):
     cluster = workstation
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     cluster.until("booting", lambda: [str(claim.phase) for claim in live(cluster)] == ["booting"])
     first = live(cluster)[0]
-    cluster.unclaim(first, "CancelledByDecreaseTargetSize")
+    cluster.delete_claim(first, "CancelledByDecreaseTargetSize")
     cluster.until("asked for again", lambda: [claim.uid for claim in live(cluster)] not in ([], [first.uid]))
     assert cluster.sm().status.skip_until is None
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
@@ -448,14 +448,14 @@ def test_what_the_autoscaler_ends_before_it_was_ready_is_asked_for_again(worksta
 def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_ends_with_it(workstation):
     cluster = workstation
     cluster.schedule(mode="OnDemand")
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     claim = cluster.claim(call=Call.MANUAL)
     cluster.until("serving", lambda: phase(cluster) == "Active" and told(cluster, "Ready")[0] == "True")
     cluster.schedule(mode="Always")
     cluster.run(5)
     assert [found.uid for found in live(cluster)] == [claim.uid]
     assert str(cluster.sm().status.claim_ref.call) == "Manual"
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.until("at rest", lambda: at_rest(cluster))
     assert cluster.commands() == ["on", "off"]
 
@@ -464,7 +464,7 @@ def test_a_claim_of_a_person_inside_the_window_is_what_the_schedule_wants_and_en
 @pytest.mark.requirement("SCHEDULE-24")
 def test_who_claims_the_machine_again_has_changed_their_mind(serving):
     cluster = serving
-    cluster.unclaim(live(cluster)[0], "DeletedByHand")
+    cluster.delete_claim(live(cluster)[0], "DeletedByHand")
     cluster.until("at rest", lambda: at_rest(cluster))
     claim = cluster.ready(call=Call.MANUAL)
     cluster.run(1)
@@ -479,7 +479,7 @@ def test_a_claim_that_was_made_outside_the_hours_on_purpose_outlasts_the_windows
     cluster = workstation
     claim = cluster.ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert phase(cluster) == "Inactive"
-    cluster.clock_at("09:22")
+    cluster.advance_to("09:22")
     assert cluster.phase(claim) == "ready"
     cluster.schedule(killSwitch=True)
     cluster.until("at rest", lambda: at_rest(cluster))
@@ -496,7 +496,7 @@ def test_after_a_failed_boot_the_machine_rests_and_after_three_the_slot_is_left_
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.until("exhausted", lambda: told(cluster, "MachineReady") == ("False", "SlotExhausted"))
     begun, ended = (
-        [entry.at for entry in cluster.said if entry.reason == f"Claim{end}"] for end in ("Created", "Failed")
+        [entry.at for entry in cluster.reported if entry.reason == f"Claim{end}"] for end in ("Created", "Failed")
     )
     rests = [(later - sooner).total_seconds() for sooner, later in zip(ended, begun[1:], strict=False)]
     assert len(begun) == 3
@@ -511,12 +511,12 @@ def test_after_a_failed_boot_the_machine_rests_and_after_three_the_slot_is_left_
 
 @pytest.mark.requirement("SCHEDULE-18")
 def test_boots_that_schedules_ask_for_begin_as_far_apart_as_was_set():
-    with Cluster(settings=Settings(start_spread=30)) as cluster:
+    with VirtualCluster(settings=Settings(start_spread=30)) as cluster:
         cluster.start()
         for name in ("a", "b", "c"):
             cluster.machine(name)
             cluster.schedule(f"hours-{name}", name)
-        cluster.clock_at("09:05")
+        cluster.advance_to("09:05")
         cluster.run(1)
         waits = {told(cluster, "MachineReady", f"hours-{name}") for name in ("a", "b", "c")}
         assert ("False", "SlotBusy") in waits
@@ -533,7 +533,7 @@ def test_while_the_original_controller_leads_nothing_is_done_and_then_all_is_tak
     before = cluster.get(ScheduledMachine, "racked")
     lease = {"holderIdentity": "5spot-0", "leaseDurationSeconds": 15, "renewTime": "2026-03-04T09:05:30.000000Z"}
     cluster.client.create_json(Lease, {"metadata": {"name": "5spot-leader", "namespace": "lab"}, "spec": lease}, "lab")
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     cluster.client.patch(ScheduledMachine, "racked", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(40)
     assert (phase(cluster), told(cluster, "Ready")) == ("Error", ("False", "AnotherController"))
@@ -555,12 +555,12 @@ def test_a_claim_that_the_api_server_refuses_is_told_in_its_words_and_made_when_
         made = method == "POST" and target.partition("?")[0].endswith("/nodeclaims")
         return (403, json.dumps(answer).encode()) if made else None
 
-    cluster.refuse_by(refuse)
-    cluster.clock_at("09:05")
+    cluster.intercept_requests(refuse)
+    cluster.advance_to("09:05")
     cluster.run(20)
     assert phase(cluster) == "Error"
     assert "exceeded quota: claims, used: 5" in cluster.sm().status.message
-    cluster.refuse_by(lambda *_: None)
+    cluster.intercept_requests(lambda *_: None)
     cluster.until("serving", lambda: told(cluster, "Ready")[0] == "True")
 
 
@@ -587,7 +587,7 @@ def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_bac
     cluster = workstation
     held = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
     cluster.client.create_json(NodeReclaim, held, "lab")
-    cluster.clock_at("09:06")
+    cluster.advance_to("09:06")
     assert (phase(cluster), told(cluster)) == ("Disabled", ("False", "EmergencyReclaimDisabledSchedule"))
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"schedule": {"enabled": True}}}))
     cluster.run(60)
@@ -604,13 +604,13 @@ def test_a_machine_that_is_with_its_owner_is_left_to_them_until_they_give_it_bac
 @pytest.mark.requirement("SCHEDULE-6")
 def test_people_are_told_once_that_a_window_is_about_to_close(serving):
     cluster = serving
-    cluster.clock_at("09:09")
+    cluster.advance_to("09:09")
     assert "WindowCloses" not in cluster.reasons("hours")
-    cluster.clock_at("09:11")
+    cluster.advance_to("09:11")
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"metadata": {"labels": {"a": "b"}}}))
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(5)
-    said = [entry for entry in cluster.said if entry.reason == "WindowCloses"]
+    said = [entry for entry in cluster.reported if entry.reason == "WindowCloses"]
     assert [(entry.name, f"{entry.at:%H:%M}", entry.message) for entry in said] == [
         ("hours", "09:10", "its window closes Wed 4 Mar 09:20 UTC")
     ]
@@ -623,12 +623,14 @@ def test_between_two_changes_nothing_is_looked_at_and_nothing_written(cluster):
     cluster.schedule(schedule={"windows": [{"from": "09:30", "to": "12:00"}]})
     cluster.run(10)
     for begin, end in (("09:05", "09:29"), ("09:40", "11:49")):
-        cluster.clock_at(begin)
-        before, passes = cluster.plane.server.store.revision, cluster.operator.passes["schedule"]
-        cluster.clock_at(end)
+        cluster.advance_to(begin)
+        before, passes = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["schedule"]
+        cluster.advance_to(end)
         assert [write.name for write in cluster.writes(before) if write.resource == "scheduledmachines"] == []
         heartbeats = [write for write in cluster.writes(before) if (write.resource, write.name) == ("nodes", "node-m")]
-        assert cluster.operator.passes["schedule"] - passes <= len(heartbeats), "a clock that is looked at is a poll"
+        assert cluster.operator.reconcile_counts["schedule"] - passes <= len(heartbeats), (
+            "a clock that is looked at is a poll"
+        )
 
 
 def test_a_day_off_is_told_while_it_keeps_a_window_closed(cluster):
@@ -637,7 +639,7 @@ def test_a_day_off_is_told_while_it_keeps_a_window_closed(cluster):
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:20"}], "exceptions": [day_off]})
     said = []
     for time in ("09:04", "09:06", "09:21"):
-        cluster.clock_at(time)
+        cluster.advance_to(time)
         said.append((told(cluster)[1], cluster.sm().status.message))
     opens = "no machine is asked for: opens Thu 5 Mar 09:05 UTC"
     assert said == [
@@ -656,14 +658,14 @@ def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(
     cluster.restart()
     cluster.machine()
     cluster.schedule(gracefulShutdownTimeout="0s")
-    cluster.clock_at("09:04")
+    cluster.advance_to("09:04")
     assert not cluster.claims()
-    cluster.clock_at("09:05")
+    cluster.advance_to("09:05")
     cluster.run(2)
     assert live(cluster)
-    cluster.clock_at("09:19")
+    cluster.advance_to("09:19")
     assert live(cluster)
-    cluster.clock_at("09:20")
+    cluster.advance_to("09:20")
     cluster.run(2)
     assert not live(cluster)
 
@@ -671,7 +673,7 @@ def test_a_manager_whose_own_clock_is_hours_off_opens_and_closes_by_the_servers(
 @pytest.mark.requirement("SCHEDULE-16")
 def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
     cluster = serving
-    cluster.in_loop(lambda: at_once(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     cluster.until("gone", lambda: cluster.sm() is None, within=30)
     assert not any(claim.wants_machine for claim in cluster.claims())
 
@@ -681,7 +683,7 @@ def test_a_schedule_holds_up_no_namespace_that_is_deleted(serving):
 def test_a_window_that_is_edited_while_the_machine_serves_ends_when_it_says_now(serving):
     cluster = serving
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
-    cluster.clock_at("09:21")
+    cluster.advance_to("09:21")
     assert phase(cluster) == "Active"
     cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:22"}]})
     cluster.until("it leaves", lambda: phase(cluster) == "ShuttingDown", within=63)
@@ -745,11 +747,11 @@ def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(clust
     )
     wait_until_ready(cluster)
     assert references(cluster) == (claim.name, "node-m", "lab://m")
-    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
     cluster.until("not ready", lambda: told(cluster, "MachineReady") == ("False", "NodeNotReady"), within=15)
     assert references(cluster) == (claim.name, "node-m", "lab://m")
-    cluster.in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=True))
-    cluster.clock_at("09:01")
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=True))
+    cluster.advance_to("09:01")
     assert cluster.until("released", lambda: not live(cluster)) == 10
     assert (phase(cluster), told(cluster, "MachineReady")) == ("ShuttingDown", ("False", "NoMachine"))
     assert references(cluster) == (None, None, "")
@@ -784,11 +786,13 @@ def test_window_is_skipped_when_a_user_ends_the_claim_or_the_autoscaler_removes_
         wait_until_ready(cluster)
     (claim,) = live(cluster)
     if seen != "at once":
-        cluster.refuse_by(lambda _, target: (503, b"{}") if "/scheduledmachines/hours/status" in target else None)
-    cluster.unclaim(claim, reason)
+        cluster.intercept_requests(
+            lambda _, target: (503, b"{}") if "/scheduledmachines/hours/status" in target else None
+        )
+    cluster.delete_claim(claim, reason)
     if seen != "at once":
         cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
-        cluster.refuse_by(lambda *_: None)
+        cluster.intercept_requests(lambda *_: None)
         cluster.restart()
     cluster.run(1)
     assert cluster.sm().status.skip_until == (START + timedelta(hours=1) if skipped else None)
@@ -893,12 +897,12 @@ def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(c
 
 
 def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
-    Strike(
+    RequestHook(
         cluster,
         lambda method, target, _: method == "POST" and "/nodeclaims" in target,
         before=True,
-        does=lambda: cluster.claim(call=Call.MANUAL),
+        action=lambda: cluster.claim(call=Call.MANUAL),
     )
     open_short_window(cluster)
     assert (phase(cluster), [claim.spec.call for claim in live(cluster)]) == ("Active", [Call.MANUAL])
-    assert any("Pending: slot" in entry.message for entry in cluster.said)
+    assert any("Pending: slot" in entry.message for entry in cluster.reported)

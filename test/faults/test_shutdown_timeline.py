@@ -6,9 +6,9 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import START
-from virtual.drivers import by_redfish
-from virtual.refusing import NO_RIGHT, Answer, Asked, Refuser
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
+from virtual.drivers import redfish_slot_spec
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, PersistentVolumeClaim, Pod, VolumeAttachment
@@ -21,9 +21,9 @@ pytestmark = pytest.mark.faults
 ZERO = START + timedelta(minutes=1)
 SLOW_TO_STOP = {"kube-sandbox/stop-seconds": "600"}
 TEN_SECOND_JOB = {"shutdownPodSpec": {"image": "power", "command": ["off", "m"], "timeoutSeconds": 10}}
-BUSY = Answer(500, "InternalError", "etcd is busy")
-GONE = Answer(404, "NotFound", "not found")
-CONFLICT = Answer(409, "Conflict", "the object has been modified")
+BUSY = DenialResponse(500, "InternalError", "etcd is busy")
+GONE = DenialResponse(404, "NotFound", "not found")
+CONFLICT = DenialResponse(409, "Conflict", "the object has been modified")
 NODE = "/api/v1/nodes/node-m"
 PODS = "/api/v1/namespaces/lab/pods"
 
@@ -34,14 +34,14 @@ def prepare(cluster, *, claimed=True, slot=None, **settings):
     cluster.restart()
     cluster.machine(slot=slot, on=not claimed, declare=claimed, boot_seconds=2)
     claim = cluster.ready() if claimed else None
-    cluster.clock_at("09:01")
+    cluster.advance_to("09:01")
     return claim
 
 
 def release(cluster, claim):
     """Make the machine unwanted: delete its claim, or declare a machine that runs without one."""
     if claim:
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
     else:
         cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
 
@@ -51,7 +51,7 @@ def run_to(cluster, second):
 
 
 def events(cluster, reason):
-    return [(int((one.at - ZERO).total_seconds()), one.message) for one in cluster.said if one.reason == reason]
+    return [(int((one.at - ZERO).total_seconds()), one.message) for one in cluster.reported if one.reason == reason]
 
 
 def times(cluster, reason):
@@ -59,7 +59,7 @@ def times(cluster, reason):
 
 
 def reported(cluster, kind, claim=None):
-    found = cluster.condition(cluster.fresh(claim) if claim else cluster.slot(), kind)
+    found = cluster.condition(cluster.refetch(claim) if claim else cluster.slot(), kind)
     return found and (found.reason, found.message)
 
 
@@ -68,7 +68,7 @@ def ledger(cluster):
 
 
 def attempts(cluster, claim):
-    return cluster.fresh(claim).status.shutdown_attempts if claim else ledger(cluster).get("attempts", 0)
+    return cluster.refetch(claim).status.shutdown_attempts if claim else ledger(cluster).get("attempts", 0)
 
 
 def paid_at(cluster):
@@ -84,9 +84,9 @@ def shutdown_jobs(cluster):
     return [job.name for job in cluster.jobs() if "shutdown" in job.name]
 
 
-def refuse(cluster, method, path, answer=NO_RIGHT):
-    refuser = Refuser([(Asked(method, path, dry_run=False), answer)])
-    cluster.refuse_by(refuser.answer)
+def refuse(cluster, method, path, answer=RBAC_DENIAL):
+    refuser = RequestDenier([(RequestPattern(method, path, dry_run=False), answer)])
+    cluster.intercept_requests(refuser.respond)
     return refuser.rules
 
 
@@ -113,7 +113,7 @@ class TestDrain:
         block_drain(cluster, *"abcd")
         release(cluster, claim)
         run_to(cluster, 19)
-        named = "; ".join(f"lab/{name}: its eviction failed: {NO_RIGHT.words}" for name in "abc")
+        named = "; ".join(f"lab/{name}: its eviction failed: {RBAC_DENIAL.message}" for name in "abc")
         end = "waited for until 2026-03-04T09:01:20Z; then the machine is switched off with what is left there"
         assert reported(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named} and 1 more: {end}")
         run_to(cluster, 21)
@@ -121,7 +121,7 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(20, f"node node-m: {named} and 1 more")]
         assert times(cluster, "ShutdownStarted") == [20]
 
-    @pytest.mark.parametrize(("answer", "retried"), [(NO_RIGHT, 15), (BUSY, 4)], ids=["forbidden", "busy"])
+    @pytest.mark.parametrize(("answer", "retried"), [(RBAC_DENIAL, 15), (BUSY, 4)], ids=["forbidden", "busy"])
     @pytest.mark.parametrize("asked", [("POST", f"{PODS}/app/eviction"), ("PATCH", NODE)], ids=["evict", "cordon"])
     def test_forbidden_step_is_retried_after_15_seconds_and_a_failed_one_each_second(
         self, cluster, asked, answer, retried
@@ -131,10 +131,10 @@ class TestDrain:
         rules = refuse(cluster, *asked, answer)
         release(cluster, claim)
         run_to(cluster, 3.5)
-        assert answer.words in reported(cluster, "DrainBlocked")[1]
+        assert answer.message in reported(cluster, "DrainBlocked")[1]
         rules.clear()
         run_to(cluster, retried - 0.2)
-        assert not cluster.get(Pod, "app").marked
+        assert not cluster.get(Pod, "app").deleting
         run_to(cluster, retried + 3)
         assert cluster.get(Pod, "app") is None
 
@@ -148,13 +148,13 @@ class TestDrain:
         assert reported(cluster, "DrainBlocked") == (
             "CordonRefused",
             (
-                f"node node-m cannot be cordoned: {NO_RIGHT.words}. It is tried until 2026-03-04T09:01:20Z: then what "
+                f"node node-m cannot be cordoned: {RBAC_DENIAL.message}. It is tried until 2026-03-04T09:01:20Z: then what "
                 "is left there is deleted, as far as the API server allows, and the machine is switched off"
             ),
         )
         run_to(cluster, 21)
         assert events(cluster, "DrainForced") == [
-            (20, f"node node-m: it could not be cordoned: {NO_RIGHT.words}; lab/app: past the drain limit")
+            (20, f"node node-m: it could not be cordoned: {RBAC_DENIAL.message}; lab/app: past the drain limit")
         ]
         assert times(cluster, "ShutdownStarted") == [20]
 
@@ -185,12 +185,12 @@ class TestDrain:
     def test_pod_that_is_gone_or_replaced_is_not_reported_as_refused(self, cluster):
         cluster.group(drain={"timeout": "3s", "force": True})
         claim = prepare(cluster)
-        refuser = Refuser()
+        refuser = RequestDenier()
         for name, answer in {"a": GONE, "b": CONFLICT}.items():
             cluster.pod(name)
-            refuser.refuse(Asked("POST", f"{PODS}/{name}/eviction"), answer)
-            refuser.refuse(Asked("DELETE", f"{PODS}/{name}"), answer)
-        cluster.refuse_by(refuser.answer)
+            refuser.deny(RequestPattern("POST", f"{PODS}/{name}/eviction"), answer)
+            refuser.deny(RequestPattern("DELETE", f"{PODS}/{name}"), answer)
+        cluster.intercept_requests(refuser.respond)
         release(cluster, claim)
         run_to(cluster, 2)
         assert reported(cluster, "DrainBlocked") is None
@@ -202,7 +202,7 @@ class TestDrain:
     @pytest.mark.parametrize(("timeout", "force", "off"), [("3s", True, 8), ("3s", False, 3), ("0s", True, 0)])
     def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, force, off):
         cluster.group(drain={"timeout": timeout, "force": force})
-        claim = prepare(cluster, slot=by_redfish("m"), forced_pod_wait=5.0)
+        claim = prepare(cluster, slot=redfish_slot_spec("m"), forced_pod_wait=5.0)
         cluster.pod("app", **SLOW_TO_STOP)
         refuse(cluster, "POST", f"{PODS}/app/eviction")
         release(cluster, claim)
@@ -249,7 +249,7 @@ class TestDrain:
         claim = prepare(cluster)
         block_drain(cluster)
         attach(cluster, "pvc-1")
-        cluster.in_loop(cluster.at("m").crash)
+        cluster.call_in_loop(cluster.at("m").crash)
         cluster.until("it is silent", lambda: reported(cluster, "MachineObservedOff", claim), within=200, step=5)
         release(cluster, claim)
         cluster.run(1)
@@ -262,7 +262,7 @@ class TestDrain:
         block_drain(cluster)
         release(cluster, claim)
         run_to(cluster, 2)
-        cluster.claim_by_hand("again")
+        cluster.create_manual_claim("again")
         run_to(cluster, 4)
         assert events(cluster, "ShutdownAborted") == [(2, "machine m is wanted again")]
         assert "open" not in ledger(cluster)
@@ -338,7 +338,7 @@ class TestVolumesAndNodeObject:
             cluster.client.create_json(Pod, body, "lab")
             attach(cluster, name)
         rules = refuse(cluster, "POST", f"{PODS}/stays/eviction")
-        rules.append((Asked("GET", ".*/persistentvolumeclaims/hidden"), NO_RIGHT))
+        rules.append((RequestPattern("GET", ".*/persistentvolumeclaims/hidden"), RBAC_DENIAL))
         run_to(cluster, 1)
         release(cluster, claim)
         run_to(cluster, 4)
@@ -383,7 +383,7 @@ class TestVolumesAndNodeObject:
 
         cluster.group(deleteNodeObjects=False)
         claim = prepare(cluster)
-        cluster.behave("m", suspends=True)
+        cluster.set_behaviour("m", suspends=True)
         release(cluster, claim)
         run_to(cluster, 10)
         assert suspended() is None
@@ -410,7 +410,7 @@ class TestJob:
         assert message.startswith("2 shutdown Jobs did not switch machine m off")
         assert message.endswith("check the shutdown script, or switch it off by hand")
         assert reported(cluster, "NeedsHuman", claim) == (reason, message)
-        assert {one.name for one in cluster.said if one.reason == reason} == {claim.name if claim else "m"}
+        assert {one.name for one in cluster.reported if one.reason == reason} == {claim.name if claim else "m"}
         assert (len(events(cluster, "ShutdownJobFailed")), events(cluster, "ShutdownJobTimeout")) == (2, [])
         cluster.until("the third Job", lambda: len(shutdown_jobs(cluster)) == 3, within=30)
         _, second, third = times(cluster, "ShutdownStarted")
@@ -430,9 +430,9 @@ class TestJob:
     @pytest.mark.parametrize(("claimed", "late_pod"), [(True, False), (True, True), (False, True)])
     def test_suspended_job_counts_as_an_attempt_after_a_restart_only_if_it_runs(self, cluster, claimed, late_pod):
         claim = prepare(cluster, claimed=claimed)
-        strike = Strike(cluster, makes_shutdown_job, kills=True)
+        strike = RequestHook(cluster, is_job_creation, kills=True)
         release(cluster, claim)
-        cluster.until("the Job is created", lambda: strike.struck, within=30)
+        cluster.until("the Job is created", lambda: strike.triggered, within=30)
         if late_pod:
             block_drain(cluster)
         cluster.restart()
@@ -445,9 +445,9 @@ class TestJob:
     def test_suspended_job_is_recorded_again_when_the_ledger_was_emptied(self, cluster):
         claim = prepare(cluster)
         cluster.script("off", "m", seconds=10)
-        strike = Strike(cluster, makes_shutdown_job, kills=True)
+        strike = RequestHook(cluster, is_job_creation, kills=True)
         release(cluster, claim)
-        cluster.until("the Job is created", lambda: strike.struck, within=30)
+        cluster.until("the Job is created", lambda: strike.triggered, within=30)
         cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"})
         cluster.restart()
         cluster.run(2)
@@ -458,7 +458,7 @@ class TestJob:
     def test_job_is_replaced_when_the_slot_changes_before_its_release(self, cluster):
         claim = prepare(cluster)
         change = MergePatch({"spec": {"shutdownPodSpec": {"image": "newer"}}})
-        Strike(cluster, makes_shutdown_job, does=lambda: cluster.client.patch(Node, "m", "lab", change))
+        RequestHook(cluster, is_job_creation, action=lambda: cluster.client.patch(Node, "m", "lab", change))
         release(cluster, claim)
         run_to(cluster, 3)
         assert cluster.get(Job, "m-shutdown-1").spec.template["spec"]["containers"][0]["image"] == "newer"
@@ -471,7 +471,7 @@ class TestJob:
         run_to(cluster, 10)
         cluster.client.delete(Job, "m-shutdown-1", "lab", propagation="Background")
         run_to(cluster, 15)
-        (event,) = [one for one in cluster.said if one.reason == "JobVanished"]
+        (event,) = [one for one in cluster.reported if one.reason == "JobVanished"]
         assert event.name == claim.name
         assert event.message.endswith("after 2m0s it is judged by whether its machine is on")
         assert (ledger(cluster)["lost"], lock(cluster), shutdown_jobs(cluster)) == ("JobVanished", None, [])

@@ -4,8 +4,8 @@ On virtual time, with true numbers. Admission is not asked here: these are the r
 """
 
 import pytest
-from virtual.locks import lock
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -25,7 +25,7 @@ def brought(cluster, phase):
         return claim
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     if phase == "shutting down":
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("stopping", lambda: cluster.power() == "stopping")
     return claim
 
@@ -34,8 +34,8 @@ def ended(cluster, claim, phase):
     """Whatever was changed: the request still comes to what it asked for, and the machine goes off afterwards."""
     if phase != "shutting down":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-        cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+        cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -109,7 +109,7 @@ def test_a_slot_that_is_renamed_switches_its_machine_off_under_the_old_name_firs
     assert (cluster.power(), cluster.commands()) == ("off", ["on", "off"])
     again = cluster.ready("renamed")
     assert cluster.commands() == ["on", "off", "on"]
-    cluster.unclaim(again)
+    cluster.delete_claim(again)
     cluster.until("off", lambda: cluster.phase(again) == "gone")
 
 
@@ -139,11 +139,11 @@ def test_asked_for_and_given_back_within_a_second_is_one_operation_after_the_oth
     assert cluster.increase()
     (claim,) = cluster.claims()
     cluster.run(apart)
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster, by_us=bool(cluster.commands())))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=bool(cluster.commands())))
     assert cluster.commands() in ([], ["off"], ["on", "off"])
     again = cluster.ready()
-    assert cluster.fresh(again).status.attempt == 1, "a request that was taken back is no failed boot"
+    assert cluster.refetch(again).status.attempt == 1, "a request that was taken back is no failed boot"
 
 
 @pytest.mark.slow
@@ -152,12 +152,12 @@ def test_asked_for_and_given_back_within_a_second_is_one_operation_after_the_oth
 def test_given_back_and_asked_for_within_a_second_is_one_operation_after_the_other(cluster, apart):
     cluster.machine(stop_seconds=5)
     first = cluster.ready()
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.run(apart)
-    second = cluster.claim_by_hand("again")
+    second = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
     assert cluster.commands() in (["on"], ["on", "off", "on"])
-    assert cluster.fresh(second).status.attempt == 1
+    assert cluster.refetch(second).status.attempt == 1
     assert cluster.target() == 1
 
 
@@ -174,14 +174,14 @@ def test_requests_that_come_and_go_by_the_second_in_a_whole_pool_are_served_one_
         for name in slots[tick % 2 :: 2]:
             if name in newest:
                 withdraw(cluster, newest[name])
-            newest[name] = cluster.claim_by_hand(f"{name}-{tick}", name)
+            newest[name] = cluster.create_manual_claim(f"{name}-{tick}", name)
         cluster.run(6)
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in newest.values()), step=10)
     for name in slots:
-        sent = commands_of_jobs(cluster, name)
+        sent = job_commands(cluster, name)
         assert (sent[0], sent[-1]) == ("on", "on")
         assert sent.count("on") <= 5, "one for each request at the most"
-        assert cluster.fresh(newest[name]).status.attempt == 1
+        assert cluster.refetch(newest[name]).status.attempt == 1
     assert cluster.target() == 10
 
 
@@ -204,8 +204,8 @@ def test_a_readiness_taint_that_never_goes_fails_its_claim_once_and_leaves_no_co
     claim = cluster.claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.fresh(claim).status.message
-    cluster.until("free", lambda: at_rest(cluster))
+    assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.refetch(claim).status.message
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
@@ -236,13 +236,13 @@ def test_a_lock_that_another_manager_takes_in_a_long_gate_leads_to_no_second_com
     (claim,) = cluster.claims()
     cluster.until("booting", lambda: cluster.power() == "booting")
     cluster.run(200)
-    lock(cluster, "scale-down", 300, "other-1/9")
+    add_foreign_lock(cluster, "scale-down", 300, "other-1/9")
     cluster.run(100)
     assert cluster.slot().metadata.annotations[names.ANNOTATION_LOCK_OWNER] == "other-1/9", "not ours to renew"
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -268,8 +268,8 @@ def test_marks_of_another_version_are_kept_and_a_lock_that_it_took_is_respected(
     cluster.run(280)
     assert cluster.commands() == []
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.unclaim(claim)
-    cluster.until("free", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     kept = cluster.slot().metadata
     assert "infra.homecluster.dev/of-a-newer-version" in kept.finalizers

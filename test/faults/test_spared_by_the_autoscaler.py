@@ -31,7 +31,7 @@ def serves_once(cluster, call):
     """What stands on the node while a claim of this kind has the machine."""
     claim = cluster.ready(call=call)
     found = marks(cluster)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     return found
 

@@ -1,9 +1,9 @@
 """A boot that is superseded: the machine that is coming up serves the newer claim, and is told once to start."""
 
 import pytest
-from virtual.cluster import NAMESPACE, Cluster
-from virtual.operator import Died
-from virtual.rest import at_rest
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import SlotCondition
@@ -34,12 +34,12 @@ def test_a_machine_that_is_coming_up_serves_the_claim_that_superseded_its_own(cl
     cluster.script("on", "m", seconds=seconds)
     old = asked(cluster)
     cluster.run(later)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready", within=700)
     assert cluster.reason(old) == "Superseded"
     assert cluster.commands() == ["on"]
-    cluster.until("let go", lambda: not cluster.fresh(old).committed, within=60)
-    cluster.unclaim(new)
+    cluster.until("let go", lambda: not cluster.refetch(old).committed, within=60)
+    cluster.delete_claim(new)
     cluster.until("gone", lambda: cluster.phase(new) == "gone")
     assert cluster.commands() == ["on", "off"]
     assert cluster.power() == "off"
@@ -49,9 +49,9 @@ def test_a_machine_that_is_coming_up_serves_the_claim_that_superseded_its_own(cl
 def test_of_three_claims_that_supersede_each_other_one_command_is_sent(cluster):
     cluster.machine()
     asked(cluster)
-    cluster.claim_by_hand("second")
+    cluster.create_manual_claim("second")
     cluster.run(5)
-    last = cluster.claim_by_hand("third")
+    last = cluster.create_manual_claim("third")
     cluster.until("ready", lambda: cluster.phase(last) == "ready")
     assert cluster.commands() == ["on"]
 
@@ -60,16 +60,16 @@ def test_while_the_predecessors_job_runs_the_claim_says_what_it_waits_for(cluste
     cluster.machine(boot_seconds=200)
     cluster.script("on", "m", seconds=30)
     old = asked(cluster)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.run(10)
-    waiting = cluster.condition(cluster.fresh(new), "Waiting")
+    waiting = cluster.condition(cluster.refetch(new), "Waiting")
     assert (waiting.reason, cluster.condition(cluster.slot(), SlotCondition.WAITING).reason) == (
         "PredecessorBoots",
     ) * 2
-    assert cluster.fresh(old).status.job_name in waiting.message
+    assert cluster.refetch(old).status.job_name in waiting.message
     cluster.until("taken over", lambda: cluster.phase(new) == "booting")
-    assert not cluster.condition(cluster.fresh(new), "Waiting")
-    assert old.name in cluster.fresh(new).status.message
+    assert not cluster.condition(cluster.refetch(new), "Waiting")
+    assert old.name in cluster.refetch(new).status.message
 
 
 @pytest.mark.requirement("CLAIM-100")
@@ -77,7 +77,7 @@ def test_a_command_that_was_not_acknowledged_is_sent_again_for_the_newer_claim(c
     cluster.machine(boot_seconds=200)
     cluster.script("on", "m", seconds=5, code=1)
     asked(cluster)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.run(1)
     cluster.script("on", "m")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
@@ -90,8 +90,8 @@ def test_a_job_of_which_nobody_knows_the_end_is_no_evidence_of_a_command(cluster
     cluster.machine(boot_seconds=200)
     old = asked(cluster)
     cluster.until("its Job is over", lambda: job_is_over(cluster))
-    cluster.client.delete(Job, cluster.fresh(old).status.job_name, NAMESPACE, propagation="Background")
-    new = cluster.claim_by_hand("newer")
+    cluster.client.delete(Job, cluster.refetch(old).status.job_name, NAMESPACE, propagation="Background")
+    new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.commands() == ["on", "on"]
 
@@ -103,7 +103,7 @@ def test_a_job_whose_container_does_not_come_to_run_keeps_the_newer_claim_no_lon
     old = cluster.claim()
     cluster.until("released", lambda: any(not job.suspended for job in cluster.jobs()))
     cluster.run(2)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.phase(old) == "failed")
     cluster.script("on", "m")
     assert cluster.until("ready", lambda: cluster.phase(new) == "ready") < 120
@@ -116,9 +116,9 @@ def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(clus
     cluster.machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     asked(cluster)
     cluster.until("up", lambda: cluster.slot().status.power_state == "on")
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("silent", lambda: cluster.slot().status.power_state == "off")
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("asked again", lambda: cluster.commands() == ["on", "on"], within=30)
     cluster.until("up", lambda: cluster.slot().status.power_state == "on")
     cluster.taint()
@@ -129,9 +129,9 @@ def test_a_machine_that_came_up_and_fell_silent_is_asked_by_the_newer_claim(clus
 def test_a_machine_that_was_ready_and_is_off_is_asked_by_the_newer_claim(cluster):
     cluster.machine()
     old = cluster.ready()
-    cluster.in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.at("m").cut_power)
     cluster.until("silent", lambda: cluster.slot().status.power_state == "off")
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert (cluster.reason(old), cluster.commands()) == ("Superseded", ["on", "on"])
 
@@ -142,9 +142,9 @@ def test_a_boot_that_was_withdrawn_and_is_being_undone_is_begun_anew(cluster):
     cluster.machine()
     old = asked(cluster)
     cluster.until("its Job is over", lambda: job_is_over(cluster))
-    cluster.unclaim(old)
+    cluster.delete_claim(old)
     cluster.until("undone", lambda: cluster.commands() == ["on", "off"])
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready", within=900)
     assert cluster.commands() == ["on", "off", "on"]
 
@@ -155,14 +155,14 @@ def test_a_boot_that_was_taken_over_and_does_not_come_fails_the_newer_claim_and_
     cluster.machine(dead=True)
     asked(cluster)
     cluster.run(200)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     taken = cluster.seconds
     cluster.until("given up", lambda: cluster.phase(new) == "failed")
     assert cluster.reason(new) == "ReadinessGateTimeout"
     assert cluster.seconds - taken >= 390, "as long as any other claim, from when it began to wait"
     cluster.until("let go", lambda: not [claim for claim in cluster.claims() if claim.committed])
     assert cluster.commands() == ["on", "off"]
-    cluster.behave("m", dead=False)
+    cluster.set_behaviour("m", dead=False)
     cluster.ready()
     assert cluster.commands() == ["on", "off", "on"]
 
@@ -186,12 +186,12 @@ class Killer:
     def _strike(self, method, *, strikes):
         if strikes and method != "GET" and self.writes == self._at and not self.struck:
             self.struck = True
-            raise Died
+            raise OperatorKilled
 
 
 def play(at, *, after, script):
     """The story of a superseded boot, its manager killed at a write; how many writes it took."""
-    with Cluster() as cluster:
+    with VirtualCluster() as cluster:
         cluster.machine()
         cluster.start()
         cluster.until("seen", lambda: cluster.slot().status.phase == "off")
@@ -201,16 +201,16 @@ def play(at, *, after, script):
         while not cluster.commands():
             revive(cluster, killer)
         revive(cluster, killer, 2)
-        new = cluster.claim_by_hand("newer")
+        new = cluster.create_manual_claim("newer")
         while cluster.phase(new) != "ready" and cluster.seconds < 3600:
             revive(cluster, killer)
         assert (cluster.phase(new), cluster.reason(old)) == ("ready", "Superseded")
-        cluster.until("let go", lambda: not cluster.fresh(old).committed)
+        cluster.until("let go", lambda: not cluster.refetch(old).committed)
         assert cluster.commands() == ["on"]
         assert killer.struck is bool(at)
         writes = killer.writes
-        cluster.unclaim(new)
-        cluster.until("over", lambda: at_rest(cluster))
+        cluster.delete_claim(new)
+        cluster.until("over", lambda: is_off_and_idle(cluster))
         assert cluster.commands() == ["on", "off"]
         return writes
 
@@ -246,13 +246,13 @@ def test_taking_over_a_boot_ignores_boot_spacing_and_restarts_the_registration_t
     cluster.machine(dead=True)
     old = asked(cluster)
     cluster.run(10)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.run(2)
-    before, after = cluster.fresh(old).status, cluster.fresh(new).status
+    before, after = cluster.refetch(old).status, cluster.refetch(new).status
     assert (after.phase, after.job_name, after.power_requested_at) == ("booting", before.job_name, before.started_at)
-    assert cluster.condition(cluster.fresh(new), "MachineCommitted").message.endswith("which this one superseded")
+    assert cluster.condition(cluster.refetch(new), "MachineCommitted").message.endswith("which this one superseded")
     cluster.until("failed", lambda: cluster.phase(new) == "failed", within=40)
-    assert (cluster.fresh(new).status.finished_at - after.started_at).total_seconds() == 29
+    assert (cluster.refetch(new).status.finished_at - after.started_at).total_seconds() == 29
     assert cluster.commands().count("on") == 1
 
 
@@ -263,7 +263,7 @@ def test_a_hanging_job_of_the_superseded_claim_is_deleted_after_its_timeout(clus
     cluster.script("on", "m", seconds=100)
     asked(cluster)
     (job,) = cluster.jobs()
-    cluster.claim_by_hand("newer")
+    cluster.create_manual_claim("newer")
     cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=40)
     assert (cluster.clock.now() - job.status.start_time).total_seconds() == 27
     cluster.until("powered on again", lambda: cluster.commands() == ["on", "on"], within=10)
@@ -272,8 +272,8 @@ def test_a_hanging_job_of_the_superseded_claim_is_deleted_after_its_timeout(clus
 def test_a_job_of_the_superseded_claim_that_the_cache_lacks_is_not_repeated(cluster):
     cluster.machine(boot_seconds=15)
     cluster.script("on", "m", seconds=14)
-    cluster.operator.held.add(Job)
+    cluster.operator.paused_kinds.add(Job)
     asked(cluster)
-    new = cluster.claim_by_hand("newer")
+    new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready", within=30)
     assert cluster.commands() == ["on"]

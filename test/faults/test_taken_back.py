@@ -2,7 +2,7 @@
 
 import orjson
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
+from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api.v2alpha1 import SlotCondition
 
@@ -27,7 +27,7 @@ def refuse(cluster):
             return None
 
         cluster.operator.client.transport.before = look
-        cluster.refuse_by(answer)
+        cluster.intercept_requests(answer)
 
     return refuse
 
@@ -62,15 +62,15 @@ def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_res
     claim = cluster.ready()
     cluster.pod("app")
     refuse(unwanted)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("drained", lambda: not [pod for pod in cluster.pods() if pod.name == "app"])
     cluster.run(5)
     first = cluster.condition(cluster.slot(), SlotCondition.REFUSED)
     assert "not for a manager" in first.message
     assert cluster.node().spec.unschedulable is not True, "it goes on as before"
     assert not cluster.node().spec.taints
-    assert cluster.fresh(claim).status.shutdown_attempts == 0
-    assert cluster.fresh(claim).status.last_shutdown_attempt_at is None
+    assert cluster.refetch(claim).status.shutdown_attempts == 0
+    assert cluster.refetch(claim).status.last_shutdown_attempt_at is None
     for _ in range(10):
         cluster.run(cluster.settings.idle_resync / 10)
         cluster.operator.resync()
@@ -80,8 +80,8 @@ def test_what_is_refused_after_a_drain_is_taken_back_and_tried_once_per_idle_res
     assert again.last_transition_time == first.last_transition_time, "one refusal, and not one per try"
     assert again.message.partition(" since ")[2] == first.message.partition(" since ")[2]
     refuse(nothing)
-    cluster.until("off", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
@@ -94,15 +94,15 @@ def test_a_second_read_that_is_refused_makes_no_job_after_the_other_and_is_what_
     cluster.run(600)
     assert cluster.condition(cluster.slot(), SlotCondition.REFUSED)
     cluster.run(1400)
-    ended = cluster.fresh(claim)
+    ended = cluster.refetch(claim)
     assert cluster.reason(claim) == "DeadlineExceeded", "its Job was never released"
     assert "not for a manager" in ended.status.message
     assert cluster.slot().status.last_claim.attempt == 0, "a boot that was refused is none that failed"
     assert len(jobs_made(cluster)) <= 1 + 2000 / cluster.settings.idle_resync
-    assert commands_of_jobs(cluster) == []
+    assert job_commands(cluster) == []
     refuse(nothing)
-    cluster.until("at rest", lambda: at_rest(cluster))
-    assert "on" not in commands_of_jobs(cluster)
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    assert "on" not in job_commands(cluster)
 
 
 @pytest.mark.requirement("FIELD-163")
@@ -115,14 +115,14 @@ def test_a_release_that_is_refused_ends_the_boot_at_its_deadline_in_the_servers_
     if restarted:
         cluster.restart()
     cluster.run(1000)
-    ended = cluster.fresh(claim)
+    ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
     assert "patch Job" in ended.status.message
     assert "not for a manager" in ended.status.message
     assert cluster.slot().status.last_claim.attempt == 0, "a boot that was refused is none that failed"
     refuse(nothing)
-    cluster.until("at rest", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == [], "nothing was asked of it, and nothing is owed"
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == [], "nothing was asked of it, and nothing is owed"
 
 
 @pytest.mark.requirement("FIELD-157")
@@ -132,32 +132,32 @@ def test_a_drain_that_may_not_see_the_pods_ends_at_its_limit(cluster, refuse, re
     cluster.machine()
     claim = cluster.ready()
     refuse(lambda method, path, _: (method, path) == ("GET", "/api/v1/pods"))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(60)
     said = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     assert "cannot be listed" in said.message
     assert "not for a manager" in said.message
     if restarted:
         cluster.restart()
-    cluster.until("off", lambda: at_rest(cluster), within=400)
-    assert commands_of_jobs(cluster) == ["on", "off"]
-    assert [entry.reason for entry in cluster.said].count("DrainForced") == 1
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=400)
+    assert job_commands(cluster) == ["on", "off"]
+    assert [entry.reason for entry in cluster.reported].count("DrainForced") == 1
 
 
 def test_a_lease_that_may_not_be_read_hides_no_report_and_ends_nothing_in_a_guess(cluster, refuse):
     cluster.machine()
     claim = cluster.ready()
     refuse(lambda method, path, _: method == "GET" and "/leases/" in path)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off")
     cluster.run(300)
     slot = cluster.slot()
     assert cluster.condition(slot, SlotCondition.REFUSED)
     assert next(entry for entry in slot.status.conditions if entry.type == "Observed").reason == "Off"
-    assert cluster.fresh(claim) is not None, "nobody has proven that its kubelet is silent"
+    assert cluster.refetch(claim) is not None, "nobody has proven that its kubelet is silent"
     refuse(nothing)
-    cluster.until("at rest", lambda: at_rest(cluster))
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.requirement("FIELD-164")
@@ -169,7 +169,7 @@ def test_a_refusal_of_an_operation_that_is_over_is_said_no_more(cluster, refuse)
     )
     cluster.machine(on=True)
     cluster.until("said", lambda: cluster.condition(cluster.slot(), SlotCondition.REFUSED), within=120)
-    cluster.until("off", lambda: at_rest(cluster, by_us=False), within=1200)
+    cluster.until("off", lambda: is_off_and_idle(cluster, by_us=False), within=1200)
     cluster.run(2 * cluster.settings.idle_resync)
     assert not cluster.condition(cluster.slot(), SlotCondition.REFUSED)
-    assert commands_of_jobs(cluster) == ["off"]
+    assert job_commands(cluster) == ["off"]

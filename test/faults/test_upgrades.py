@@ -2,8 +2,8 @@
 in the middle of an operation is brought to its end, with each power command sent once."""
 
 import pytest
-from virtual.rest import at_rest, commands_of_jobs
-from virtual.strikes import Strike
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -27,12 +27,12 @@ def die_at(cluster, nth):
         del body
         return method != "GET" and "dryRun" not in target and next(left) == 0
 
-    return Strike(cluster, last, kills=True)
+    return RequestHook(cluster, last, kills=True)
 
 
 def upgrade(cluster, strike):
     """The new release finds what the former one could have written."""
-    if strike.struck:
+    if strike.triggered:
         cluster.operator = None
     else:
         cluster.kill()
@@ -50,10 +50,10 @@ def test_a_boot_that_the_former_release_had_begun_is_one_power_on_and_its_end_on
     cluster.run(100)
     upgrade(cluster, strike)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=1500)
-    assert commands_of_jobs(cluster) == ["on"]
-    cluster.unclaim(claim)
-    cluster.until("rest", lambda: at_rest(cluster), within=1800)
-    assert commands_of_jobs(cluster) == ["on", "off"]
+    assert job_commands(cluster) == ["on"]
+    cluster.delete_claim(claim)
+    cluster.until("rest", lambda: is_off_and_idle(cluster), within=1800)
+    assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.parametrize("nth", range(1, 17, 2))
@@ -62,12 +62,12 @@ def test_a_shutdown_that_the_former_release_had_begun_is_one_power_off_and_the_s
     cluster.machine()
     claim = cluster.ready()
     strike = die_at(cluster, nth)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(100)
     upgrade(cluster, strike)
-    cluster.until("rest", lambda: at_rest(cluster), within=1800)
+    cluster.until("rest", lambda: is_off_and_idle(cluster), within=1800)
     cluster.run(900)
-    assert commands_of_jobs(cluster) == ["on", "off"]
-    cluster.unclaim(cluster.ready())
-    cluster.until("rest", lambda: at_rest(cluster), within=1800)
-    assert commands_of_jobs(cluster) == ["on", "off", "on", "off"]
+    assert job_commands(cluster) == ["on", "off"]
+    cluster.delete_claim(cluster.ready())
+    cluster.until("rest", lambda: is_off_and_idle(cluster), within=1800)
+    assert job_commands(cluster) == ["on", "off", "on", "off"]

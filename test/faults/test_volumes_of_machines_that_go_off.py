@@ -1,7 +1,7 @@
 """Volumes are detached cleanly only while the kubelet lives: what waits for them, how long, and what is said."""
 
 import pytest
-from virtual.strikes import Strike, makes_shutdown_job
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import CoreNode, PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import SlotCondition
@@ -38,7 +38,7 @@ def daemon(cluster, volume):
 
 
 def said(cluster):
-    return [entry.message for entry in cluster.said if entry.reason == "VolumesAttached"]
+    return [entry.message for entry in cluster.reported if entry.reason == "VolumesAttached"]
 
 
 def off(cluster, within=300):
@@ -54,7 +54,7 @@ def withdrawn(cluster):
         claim = cluster.ready()
         for volume in volumes:
             attach(cluster, volume)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         return claim
 
     return make
@@ -116,7 +116,7 @@ def test_volumes_of_pods_that_stay_and_of_other_nodes_are_not_waited_for(cluster
     daemon(cluster, "pvc-agent")
     attach(cluster, "pvc-agent")
     attach(cluster, "pvc-2", "node-other")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     assert off(cluster) <= 5
     assert said(cluster) == []
 
@@ -149,7 +149,7 @@ def test_volumes_of_pods_that_were_deleted_past_the_limit_have_their_minute_and_
     cluster.pod("app")
     attach(cluster, "pvc-1")
     cluster.plane.server.faults.add(Fault(kind="too-many-requests", subresource="eviction", user="*homelab:manager"))
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     began = cluster.seconds
     off(cluster)
     assert 85 <= cluster.seconds - began <= 105
@@ -174,10 +174,10 @@ def test_attachments_are_read_during_a_shutdown_alone(cluster):
     claim = cluster.ready()
     cluster.run(900)
     assert asked == []
-    strike = Strike(cluster, makes_shutdown_job)
-    cluster.unclaim(claim)
+    strike = RequestHook(cluster, is_job_creation)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert strike.struck
+    assert strike.triggered
     assert 1 <= len(asked) <= 3
     del asked[:]
     cluster.run(900)

@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 import pytest
-from virtual.cluster import Cluster
-from virtual.rest import commands_of_jobs
+from virtual.cluster import VirtualCluster
+from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeReclaim
-from homelab_autoscaler.provider.pool import Pool
+from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -18,20 +18,20 @@ TOUCHED = ("/nodes/node-", "/jobs", "/pods", "/eviction", "/configmaps")
 @pytest.fixture
 def cluster():
     """With an operator that only watches."""
-    with Cluster() as running:
+    with VirtualCluster() as running:
         watch(running)
         yield running
 
 
 def watch(cluster):
     cluster.kill()
-    cluster.assembly = replace(cluster.assembly, watching=True)
+    cluster.assembly = replace(cluster.assembly, dry_run=True)
     cluster.start()
 
 
 def act(cluster):
     cluster.kill()
-    cluster.assembly = replace(cluster.assembly, watching=False)
+    cluster.assembly = replace(cluster.assembly, dry_run=False)
     cluster.start()
 
 
@@ -55,14 +55,14 @@ def test_a_claim_waits_with_what_would_be_done_and_is_served_by_the_first_manage
     assert cluster.phase(claim) == "pending"
     text = f"would switch machine m on for claim {claim.name}"
     assert would(cluster, cluster.slot()).startswith(text)
-    assert would(cluster, cluster.fresh(claim)).startswith(text)
+    assert would(cluster, cluster.refetch(claim)).startswith(text)
     assert cluster.reasons("m").count("WouldSwitch") == 1
     assert cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN).reason == "OnlyWatching"
     assert touched(cluster) == []
     act(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window.total_seconds())
-    assert cluster.fresh(claim).status.attempt == 1
-    assert commands_of_jobs(cluster) == ["on"]
+    assert cluster.refetch(claim).status.attempt == 1
+    assert job_commands(cluster) == ["on"]
     assert cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN) is None
 
 
@@ -95,7 +95,7 @@ def test_a_withdrawn_claim_keeps_its_machine_until_a_manager_acts(cluster):
     cluster.machine()
     claim = cluster.ready()
     watch(cluster)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(900)
     assert would(cluster, cluster.slot()).endswith(
         f"switch machine m off: claim {claim.name} is withdrawn; this manager only watches (--observe)"
@@ -121,7 +121,7 @@ def test_a_boot_that_it_finds_under_way_is_neither_failed_nor_carried_on(cluster
     assert touched(cluster) == []
     act(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)
-    assert commands_of_jobs(cluster) == ["on"]
+    assert job_commands(cluster) == ["on"]
 
 
 def test_an_owner_who_asks_is_told_what_would_be_done(cluster):
@@ -144,7 +144,7 @@ def test_the_autoscaler_may_ask_and_take_its_request_back_and_is_kept_from_drain
     assert cluster.increase(1)
     cluster.run(1)
     pool, scaler = cluster.provider()
-    view = Pool(pool.index, cluster.operator.clock, cluster.settings, "lab", watching=True).view("pool")
+    view = PoolState(pool.index, cluster.operator.clock, cluster.settings, "lab", dry_run=True).view("pool")
     assert (view.min_size, view.target, view.max_size) == (1, 2, 2), "one request more than there are machines"
     scaler.decrease("pool", -1)
     cluster.run(1)
@@ -157,4 +157,4 @@ def test_a_freeze_beside_it_changes_nothing(cluster):
     metadata = {"annotations": {names.ANNOTATION_FREEZE: "nonsense"}}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
     cluster.run(60)
-    assert would(cluster, cluster.fresh(claim)).startswith("would switch machine m on")
+    assert would(cluster, cluster.refetch(claim)).startswith("would switch machine m on")

@@ -22,15 +22,15 @@ def mixed_up(cluster):
     two(cluster)
     for name in ("a", "b"):
         claim = cluster.ready(name)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     cluster.run(120)
-    cluster.behave("a", dead=True)
-    cluster.rename("b", "node-a")
+    cluster.set_behaviour("a", dead=True)
+    cluster.rename_node("b", "node-a")
     cluster.script("off", "a", sends=0, code=0)
     claim = cluster.claim("a")
     cluster.until("a is asked to start", lambda: cluster.commands("a").count("on") == 2)
-    cluster.in_loop(cluster.at("b").press_button)
+    cluster.call_in_loop(cluster.at("b").press_button)
     cluster.until("it registers", lambda: cluster.node("a") is not None)
     return claim
 
@@ -45,7 +45,7 @@ def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_swit
     assert "slot lab/b" in said.message
     assert "WrongMachine" in cluster.reasons("a")
     cluster.pod("db-0", node="node-a")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(7200)
     node = cluster.node("a")
     assert node is not None
@@ -58,7 +58,7 @@ def test_the_machine_of_another_slot_never_makes_a_claim_ready_and_is_never_swit
     assert not [job for job in cluster.jobs() if job.name.startswith("a-shutdown") and not job.suspended]
     assert cluster.phase(claim) == "booting"
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
-    assert cluster.condition(cluster.fresh(claim), "NeedsHuman").reason == "WrongMachine"
+    assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "WrongMachine"
 
 
 @pytest.mark.slow
@@ -66,9 +66,9 @@ def test_a_boot_that_meets_the_machine_of_another_slot_fails_at_its_gate_and_wai
     claim = mixed_up(cluster)
     cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    assert "slot lab/b" in cluster.fresh(claim).status.message
+    assert "slot lab/b" in cluster.refetch(claim).status.message
     cluster.run(1800)
-    assert cluster.fresh(claim).committed
+    assert cluster.refetch(claim).committed
     assert cluster.power("b") == "up"
     assert not cluster.node("a").spec.unschedulable
 
@@ -76,11 +76,11 @@ def test_a_boot_that_meets_the_machine_of_another_slot_fails_at_its_gate_and_wai
 @pytest.mark.slow
 def test_everything_goes_on_when_the_machine_has_its_own_name_again(cluster):
     claim = mixed_up(cluster)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.run(300)
     wanted = cluster.claim("b")
-    cluster.rename("b", "node-b")
-    cluster.in_loop(cluster.at("b").reboot)
+    cluster.rename_node("b", "node-b")
+    cluster.call_in_loop(cluster.at("b").reboot)
     cluster.until("b is ready", lambda: cluster.phase(wanted) == "ready", within=900)
     cluster.until("a's claim is over", lambda: cluster.phase(claim) == "gone", within=1800)
     assert not cluster.condition(cluster.slot("a"), "WrongMachine")
@@ -105,17 +105,17 @@ def test_a_machine_of_another_slot_that_nobody_claims_is_neither_adopted_nor_sto
     cluster.group(adoptRunningMachines=adopts)
     cluster.machine("b", says=B)
     claim = cluster.ready("b")
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.machine("a", says=A)
-    cluster.rename("b", "node-a")
-    cluster.in_loop(cluster.at("b").press_button)
+    cluster.rename_node("b", "node-a")
+    cluster.call_in_loop(cluster.at("b").press_button)
     cluster.until("it registers", lambda: cluster.node("a") is not None)
     cluster.run(3600)
     assert cluster.power("b") == "up"
     assert not cluster.node("a").spec.unschedulable
     assert cluster.commands("a") == []
-    assert not [claim for claim in cluster.claims() if claim.live]
+    assert not [claim for claim in cluster.claims() if claim.active]
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
@@ -123,32 +123,32 @@ def test_a_ready_machine_that_is_replaced_under_its_name_is_reported_and_cannot_
     two(cluster)
     first = cluster.ready("a")
     second = cluster.ready("b")
-    cluster.in_loop(cluster.at("a").cut_power)
-    cluster.rename("b", "node-a")
-    cluster.in_loop(cluster.at("b").reboot)
+    cluster.call_in_loop(cluster.at("a").cut_power)
+    cluster.rename_node("b", "node-a")
+    cluster.call_in_loop(cluster.at("b").reboot)
     cluster.run(180)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
     assert cluster.slot("a").status.phase == "booting"
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.run(1200)
     assert "off" not in cluster.commands("b")
     assert not cluster.node("a").spec.unschedulable
-    assert cluster.fresh(first).committed
+    assert cluster.refetch(first).committed
     assert cluster.phase(second) in {"ready", "failed"}
 
 
 def test_a_kubelet_started_again_under_another_name_is_not_ready_while_its_old_node_still_looks_alive(cluster):
     two(cluster)
-    cluster.unclaim(cluster.ready("a"))
+    cluster.delete_claim(cluster.ready("a"))
     cluster.until("a is off", lambda: not cluster.claims() and cluster.power("a") == "off")
     cluster.ready("b")
-    cluster.behave("a", dead=True)
+    cluster.set_behaviour("a", dead=True)
     cluster.script("off", "a", sends=0, code=0)
     claim = cluster.claim("a")
     cluster.until("asked", lambda: cluster.commands("a").count("on") == 2)
-    cluster.behave("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
-    cluster.rename("b", "node-a")
-    cluster.in_loop(cluster.at("b").reboot)
+    cluster.set_behaviour("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
+    cluster.rename_node("b", "node-a")
+    cluster.call_in_loop(cluster.at("b").reboot)
     cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=1200)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
     cluster.run(1800)
@@ -168,13 +168,13 @@ def test_a_pool_of_clones_works_as_any_other_and_both_are_told(cluster, says):
     for name in ("a", "b"):
         assert cluster.condition(cluster.slot(name), "SharedMachineId")
         assert cluster.slot(name).status.phase == "ready"
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
     cluster.run(600)
     assert cluster.phase(second) == "ready"
     assert cluster.slot("b").status.phase == "ready"
     assert not cluster.condition(cluster.slot("b"), "SharedMachineId")
-    cluster.unclaim(second)
+    cluster.delete_claim(second)
     cluster.until("gone", lambda: cluster.phase(second) == "gone")
     cluster.ready("a")
     assert cluster.commands("a") == ["on", "off", "on"]
@@ -199,7 +199,7 @@ def test_clones_with_zeroed_boards_that_never_run_together_work(cluster):
     two(cluster, a=(ZERO, "c" * 31 + "1"), b=(ZERO, "c" * 31 + "1"))
     for name in ("a", "b", "a"):
         claim = cluster.ready(name)
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     assert cluster.commands("a") == ["on", "off"] * 2
 
@@ -208,12 +208,12 @@ def test_clones_with_zeroed_boards_that_never_run_together_work(cluster):
 def test_a_machine_with_a_new_board_or_a_new_system_is_accepted_and_recorded_anew(cluster):
     cluster.machine("a", says=A)
     for says in (A, (B[0], A[1]), B, ("", "")):
-        cluster.rebuild("a", *says)
+        cluster.change_hardware_ids("a", *says)
         claim = cluster.ready("a")
         cluster.run(5)
         record = cluster.slot("a").metadata.annotations[names.ANNOTATION_MACHINE]
         assert (says[1] or B[1]) in record
-        cluster.unclaim(claim)
+        cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     assert cluster.commands("a") == ["on", "off"] * 4
 
@@ -252,9 +252,9 @@ def gone_round(cluster, names_of):
     claims = {name: cluster.ready(name) for name in names_of}
     for name, other in names_of.items():
         cluster.pod(f"app-{name}", node=f"node-{name}")
-        cluster.rename(name, f"node-{other}")
+        cluster.rename_node(name, f"node-{other}")
     for name in names_of:
-        cluster.in_loop(cluster.at(name).reboot)
+        cluster.call_in_loop(cluster.at(name).reboot)
     cluster.run(150)
     return claims
 
@@ -267,7 +267,7 @@ def test_machines_whose_names_went_round_are_not_switched_off_for_each_other(clu
     for name, other in names_of.items():
         said = cluster.condition(cluster.slot(other), "WrongMachine")
         assert f"is the machine of slot lab/{name}," in said.message
-    cluster.unclaim(claims["a"])
+    cluster.delete_claim(claims["a"])
     cluster.run(1800)
     assert all(cluster.commands(name) == ["on"] for name in names_of)
     assert {f"app-{name}" for name in names_of} <= {pod.name for pod in cluster.pods()}
@@ -294,11 +294,11 @@ def test_a_machine_under_anothers_name_is_told_as_soon_as_its_own_node_is_given_
     two(cluster)
     first = cluster.ready("a")
     cluster.ready("b")
-    cluster.unclaim(first)
+    cluster.delete_claim(first)
     cluster.until("a is off", lambda: not cluster.node("a") and cluster.power("a") == "off")
-    cluster.behave("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
-    cluster.rename("b", "node-a")
-    cluster.in_loop(cluster.at("b").reboot)
+    cluster.set_behaviour("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
+    cluster.rename_node("b", "node-a")
+    cluster.call_in_loop(cluster.at("b").reboot)
 
     def given_up():
         return cluster.node("b").condition("Ready").status == "Unknown"

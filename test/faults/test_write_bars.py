@@ -29,7 +29,7 @@ def test_a_shutdown_takes_at_most_sixteen_writes_the_dry_run_of_its_job_among_th
     wire = cluster.operator.client.transport
     wire.after = lambda method, target, body: tried.append(target) if method == "POST" and "dryRun" in target else None
     since = cluster.plane.server.store.revision
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(60)
     shutdown = counted(cluster, since)
@@ -44,6 +44,6 @@ def test_no_report_is_sent_for_a_version_of_the_slot_that_the_manager_itself_has
     wire.writes.clear()
     wire.after = lambda method, target, body: sent.append(target) if "/nodes/m/status" in target else None
     claim = cluster.ready()
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert len(sent) == sum(write.endswith("/nodes/m/status") for write in wire.writes) > 0

@@ -1,8 +1,8 @@
 """In which order an operation writes, by the API server's log of one life: any instruction can be the last one."""
 
 import pytest
-from virtual.cluster import Cluster
-from virtual.rest import at_rest
+from virtual.cluster import VirtualCluster
+from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
@@ -58,7 +58,7 @@ class Life:
     """A claim by hand from its creation until nothing is left of it."""
 
     def __init__(self):
-        with Cluster() as cluster:
+        with VirtualCluster() as cluster:
             cluster.machine()
             cluster.start()
             cluster.run(1)
@@ -67,13 +67,13 @@ class Life:
             cluster.pod("app")
             cluster.run(60)
             self.node = cluster.node()
-            self.serving = cluster.fresh(self.claim)
+            self.serving = cluster.refetch(self.claim)
             self.withdrawn = cluster.plane.server.store.revision
-            cluster.unclaim(self.claim)
-            cluster.until("at rest", lambda: at_rest(cluster))
+            cluster.delete_claim(self.claim)
+            cluster.until("at rest", lambda: is_off_and_idle(cluster))
             cluster.run(60)
             self.writes = [write for write in cluster.writes() if ":manager" in write.user]
-            self.events = [said for said in cluster.said if said.name == self.claim.name]
+            self.events = [said for said in cluster.reported if said.name == self.claim.name]
             self.slot = cluster.slot()
 
     def steps(self, *wanted, withdrawn):

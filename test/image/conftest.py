@@ -2,26 +2,26 @@ import os
 from pathlib import Path
 
 import pytest
-from shipped.archive import Archive
-from shipped.containerd import imported
-from shipped.environment import Environment
+from container_image.archive import ImageArchive
+from container_image.containerd import load_into_containerd
+from container_image.local_venv import VenvRuntime
 
 
 @pytest.fixture(scope="session")
 def archive():
     assert "IMAGE_ARCHIVE" in os.environ, "these tests need the image: run `make image-test`"
-    return Archive(Path(os.environ["IMAGE_ARCHIVE"]))
+    return ImageArchive(Path(os.environ["IMAGE_ARCHIVE"]))
 
 
 @pytest.fixture(scope="session")
 def container(archive, tmp_path_factory):
-    with imported(archive, tmp_path_factory.mktemp("container")) as found:
+    with load_into_containerd(archive, tmp_path_factory.mktemp("container")) as found:
         yield found
 
 
 @pytest.fixture(scope="session")
 def environment(tmp_path_factory):
-    return Environment(tmp_path_factory.mktemp("environment"))
+    return VenvRuntime(tmp_path_factory.mktemp("environment"))
 
 
 @pytest.fixture(params=["environment", "container"])

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import pytest
-from installed.world import ROOT
+from installed.cluster import ROOT
 from packaging.utils import canonicalize_name
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
@@ -99,7 +99,7 @@ def test_it_runs_without_root_or_a_capability_on_a_root_that_cannot_be_written(a
 
 
 def test_a_start_compiles_nothing(container):
-    done = container.run("python", "-v", "-c", "import homelab_autoscaler.cli.run_manager, kubernetes")
+    done = container.run("python", "-v", "-c", "import homelab_autoscaler.cli.manager.run, kubernetes")
     loaded = re.findall(r"# code object from '?([^'\s]+)", done.stderr)
     assert len(loaded) > 500
     assert [name for name in loaded if not name.endswith(".pyc")] == []

@@ -5,18 +5,26 @@ import socket
 import tomllib
 
 import pytest
-from installed.world import MANAGER_POD, MANAGER_USER, OWN, ROOT, InstalledWorld
-from partners.http import Proxmox, Redfish, Shelly
-from partners.ipmi import IpmiBmc
-from partners.mqtt import MqttPlug
-from partners.snmp import Pdu
-from partners.ssh import SshMachine
-from partners.talos import TalosMachine
-from shown import read
+from devices.http import Proxmox, Redfish, Shelly
+from devices.ipmi import IpmiBmc
+from devices.mqtt import MqttPlug
+from devices.snmp import Pdu
+from devices.ssh import SshMachine
+from devices.talos import TalosMachine
+from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, ROOT, InstalledCluster
+from sample_homelab import read_url
 
 from homelab_autoscaler.power.drivers import DRIVERS
-from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_RELEASED, ENV_SECRETS, PowerOrder, Step, Way
-from kube_sandbox.ports import free_port
+from homelab_autoscaler.power.request import (
+    ENV_MESSAGE,
+    ENV_RELEASED,
+    ENV_REQUEST,
+    ENV_SECRETS,
+    Action,
+    DriverStep,
+    PowerRequest,
+)
+from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 
@@ -63,8 +71,8 @@ print(json.dumps({
 
 
 def job(driver, settings, way):
-    order = PowerOrder(way, (Step(driver, settings),), 180)
-    return {ENV_ORDER: order.text(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
+    order = PowerRequest(way, (DriverStep(driver, settings),), 180)
+    return {ENV_REQUEST: order.to_json(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
 
 
 def test_every_command_gives_its_help(program):
@@ -109,8 +117,8 @@ def test_libraries_have_bytecode_that_names_no_time(program):
 def test_a_driver_switches_its_machine(program, driver, tmp_path):
     with DEVICES[driver](tmp_path) as device:
         for key, value in device.secrets.items():
-            secrets = program.give(f"{driver}/device/{key}", value).parent
-        way = Way.OFF if device.off_only else Way.ON
+            secrets = program.write_file(f"{driver}/device/{key}", value).parent
+        way = Action.OFF if device.off_only else Action.ON
         command = ["homelab-autoscaler"]
         if driver == "talos":  # its port is no setting
             moved = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
@@ -124,32 +132,32 @@ def test_a_wake_packet_leaves(program):
         card.bind(("127.0.0.1", 0))
         card.settimeout(60)
         settings = {"mac": "52:54:00:12:34:56", "broadcast": "127.0.0.1", "port": card.getsockname()[1]}
-        done = program.run("homelab-autoscaler", "power", "run", **job("wakeOnLan", settings, Way.ON))
+        done = program.run("homelab-autoscaler", "power", "run", **job("wakeOnLan", settings, Action.ON))
         assert done.returncode == 0, done
         assert card.recv(200).hex() == "ff" * 6 + "525400123456" * 16
 
 
 def test_the_manager_leads_serves_its_page_and_ends_well(program, tmp_path):
-    with InstalledWorld(tmp_path) as world:
+    with InstalledCluster(tmp_path) as world:
         world.kubectl("apply", "--namespace=homelab-pools", "-k", str(ROOT / "config" / "samples"))
         login = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
         page = f"127.0.0.1:{free_port()}"
         command = [
             *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
-            f"--kubeconfig={program.give('kubeconfig', login)}",
+            f"--kubeconfig={program.write_file('kubeconfig', login)}",
             f"--webhook-address=127.0.0.1:{world.webhook_port}",
             f"--grpc-address=127.0.0.1:{world.grpc_port}",
             f"--page-address={page}",
         ]
-        with program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OWN}) as manager:
+        with program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE}) as manager:
             with world.autoscaler():
                 seen = ("--for=jsonpath={.status.phase}", "--timeout=80s")
                 world.kubectl("wait", "--namespace=homelab-pools", "slot/rack-1", *seen)
-            assert read(f"http://{page}/api/v1/summary")["leading"]
-            assert "rack-3" in read(f"http://{page}/dashboard")
-            assert "rack-1" in read(f"http://{page}/dashboard/machines/homelab-pools/rack-1")
+            assert read_url(f"http://{page}/api/v1/summary")["leading"]
+            assert "rack-3" in read_url(f"http://{page}/dashboard")
+            assert "rack-1" in read_url(f"http://{page}/dashboard/machines/homelab-pools/rack-1")
             for name in ("icon.svg", "page.css", "page.js"):
                 source = ROOT / "homelab_autoscaler" / "page" / "static" / name
-                assert read(f"http://{page}/dashboard/static/{name}") == source.read_text()
+                assert read_url(f"http://{page}/dashboard/static/{name}") == source.read_text()
             manager.terminate()
             assert manager.wait(60) == 0

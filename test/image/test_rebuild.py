@@ -8,12 +8,12 @@ import sys
 import uuid
 
 import pytest
-from installed.world import ROOT
-from shipped.archive import Archive
+from container_image.archive import ImageArchive
+from installed.cluster import ROOT
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(3600)]
 
-STRAYS = ("homelab_autoscaler/.env", "homelab_autoscaler/page/static/id_rsa", "api/homelab_api/names.py.orig")
+STRAYS = ("homelab_autoscaler/.env", "homelab_autoscaler/web/static/id_rsa", "api/homelab_api/names.py.orig")
 
 
 def checkout(folder):
@@ -34,7 +34,7 @@ def build(tmp_path):
         flags = [*shlex.split(os.environ.get("IMAGE_FLAGS", "")), "--engine=buildah", *flags]
         command = [sys.executable, tree / "hack/image/build.py", made[-1], *flags, f"--archive={tmp_path / name}"]
         subprocess.run(command, env=os.environ | variables, check=True)
-        return Archive(tmp_path / name)
+        return ImageArchive(tmp_path / name)
 
     yield built
     subprocess.run(["buildah", "rmi", *made], check=False)

@@ -1,19 +1,19 @@
 import pytest
-from virtual.cluster import Cluster
-from virtual.drivers import by_redfish
-from virtual.metered import Metered
+from virtual.cluster import VirtualCluster
+from virtual.drivers import redfish_slot_spec
+from virtual.metrics import MetricsProbe
 
 
 @pytest.fixture
 def cluster():
     """On virtual time, with one machine that is off."""
-    with Cluster() as running:
+    with VirtualCluster() as running:
         running.start()
         running.group(drain={"timeout": "60s", "force": False})
-        running.machine(slot=by_redfish("m"))
+        running.machine(slot=redfish_slot_spec("m"))
         yield running
 
 
 @pytest.fixture
 def metrics(cluster):
-    return Metered(cluster)
+    return MetricsProbe(cluster)

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 import yaml
-from monitored import ALERTS, RULE_FILE, targets
+from monitoring_config import ALERTS, RULE_FILE, panel_queries
 
 pytestmark = pytest.mark.monitoring
 
@@ -112,12 +112,12 @@ def device_contradicts(cluster):
 
 def shutdowns_fail(cluster):
     cluster.script("off", "m", sends=0, code=1)
-    cluster.unclaim(cluster.ready())
+    cluster.delete_claim(cluster.ready())
 
 
 def boots_fail(cluster):
     cluster.script("on", "m", sends=0, code=1)
-    cluster.keep_asking(1, 1200, every=60)
+    cluster.run_autoscaler(1, 1200, every=60)
 
 
 def nothing_answers(cluster):
@@ -136,7 +136,7 @@ def nothing_answers(cluster):
     ],
 )
 def test_a_mishap_of_a_machine_reaches_alert_and_dashboard(promtool, cluster, metrics, name, mishap):
-    (in_trouble,) = [expression for title, _, expression in targets() if title == "In trouble"]
+    (in_trouble,) = [expression for title, _, expression in panel_queries() if title == "In trouble"]
 
     def shows(count):
         return [{"expr": in_trouble, "eval_time": "15m", "exp_samples": [{"labels": "{}", "value": count}]}]

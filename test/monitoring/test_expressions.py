@@ -6,13 +6,13 @@ from itertools import product
 
 import promql_parser as promql
 import pytest
-from monitored import ALERTS, DASHBOARD, ROOT, choices, targets
+from monitoring_config import ALERTS, DASHBOARD, ROOT, panel_queries, variable_selectors
 
 from homelab_api.v2alpha1 import Call, GroupCondition, SlotCondition, SlotPhase
-from homelab_autoscaler.monitoring.catalog import catalog
+from homelab_autoscaler.monitoring.catalog import list_metrics
 
 OF_THE_TARGET = {"job", "instance", "namespace", "pod"}
-SERIES = {name: {*labels, *OF_THE_TARGET} for metric in catalog() for name, labels in metric.series.items()}
+SERIES = {name: {*labels, *OF_THE_TARGET} for metric in list_metrics() for name, labels in metric.series.items()}
 WORDS = {"condition": {*SlotCondition, *GroupCondition}, "phase": set(SlotPhase), "call": set(Call)}
 
 
@@ -63,9 +63,9 @@ def test_the_committed_dashboard_is_what_the_code_says():
 
 
 def test_queries_legends_and_variables_name_what_exists():
-    for title, legend, expression in targets():
+    for title, legend, expression in panel_queries():
         assert set(re.findall(r"\{\{(\w+)\}\}", legend)) <= labels_of(promql.parse(expression)), title
-    for label, selector in choices().items():
+    for label, selector in variable_selectors().items():
         assert label in labels_of(promql.parse(selector))
 
 

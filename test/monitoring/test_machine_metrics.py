@@ -1,13 +1,12 @@
 """What happens to a machine is in the metrics, once. On virtual time."""
 
 import pytest
-from virtual.metered import Metered
-from virtual.rest import at_rest
+from virtual.metrics import MetricsProbe
+from virtual.queries import is_off_and_idle
 
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.monitoring.fleet import Fleet, FleetCollector
-from homelab_autoscaler.monitoring.pool_label import PoolLabel
+from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
 
 
 def switching(metrics):
@@ -18,16 +17,16 @@ def held_up(cluster):
     """A drain has begun that a budget keeps from ending."""
     claim = cluster.ready()
     cluster.pod("app")
-    cluster.budget("keep", {"app": "app"})
-    cluster.unclaim(claim)
+    cluster.create_pdb("keep", {"app": "app"})
+    cluster.delete_claim(claim)
     cluster.run(20)
 
 
 def test_a_machine_that_comes_and_goes_is_counted_once_and_by_the_leader_alone(cluster, metrics):
-    standby = Metered(cluster, leads=False)
+    standby = MetricsProbe(cluster, leads=False)
     claim = cluster.ready()
     cluster.run(400)
-    status = cluster.fresh(claim).status
+    status = cluster.refetch(claim).status
     assert metrics["slot_phase"] == {"pool m ready": 1}
     assert metrics["slot_power_state"] == {"pool m On": 1}
     assert metrics["group_slots"] == {"pool ready": 1}
@@ -35,8 +34,8 @@ def test_a_machine_that_comes_and_goes_is_counted_once_and_by_the_leader_alone(c
     assert metrics["jobs_ended_total"] == {"pool startup succeeded": 1, "pool probe succeeded": 1}
     assert not [sample for sample in metrics.samples() if claim.name in str(sample.labels)]
 
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
     cluster.until("the Jobs are collected", lambda: not cluster.jobs(), within=7200, step=300)
     assert metrics["slot_phase"] == {"pool m off": 1}
     assert metrics["group_claims"] == {}
@@ -86,10 +85,12 @@ def test_a_job_that_is_taken_away_while_it_runs_is_deleted(cluster, metrics):
 
 
 def test_a_job_that_was_never_released_is_withdrawn_and_no_failure(cluster, metrics):
-    cluster.refuse_by(lambda method, target: (500, b"{}") if method == "PATCH" and "/jobs/" in target else None)
+    cluster.intercept_requests(
+        lambda method, target: (500, b"{}") if method == "PATCH" and "/jobs/" in target else None
+    )
     claim = cluster.claim()
     cluster.run(10)
-    cluster.unclaim(claim)
+    cluster.delete_claim(claim)
     cluster.until("counted", lambda: switching(metrics), within=300)
     assert switching(metrics) == {"pool startup withdrawn": 1}
     assert "pool failed" not in metrics["boot_attempts_total"]
@@ -97,9 +98,9 @@ def test_a_job_that_was_never_released_is_withdrawn_and_no_failure(cluster, metr
 
 def test_a_boot_that_nobody_wants_any_more_is_interrupted(cluster, metrics):
     claim = cluster.claim()
-    cluster.until("released", lambda: cluster.fresh(claim).status.power_requested_at)
-    cluster.unclaim(claim)
-    cluster.until("off", lambda: at_rest(cluster), step=10)
+    cluster.until("released", lambda: cluster.refetch(claim).status.power_requested_at)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=10)
     assert metrics["boot_attempts_total"] == {"pool interrupted": 1}
     assert metrics["boot_duration_seconds_count"] == metrics["slot_failed_boot_attempts"] == {}
 
@@ -115,7 +116,7 @@ def test_a_drain_that_meets_its_limit_is_one_drain_however_many_shutdowns_fail(c
 
 def test_a_drain_of_a_machine_that_is_wanted_again_is_aborted(cluster, metrics):
     held_up(cluster)
-    again = cluster.claim_by_hand("again")
+    again = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(again) == "ready")
     assert metrics["slot_phase"] == {"pool m ready": 1}
     assert metrics["drains_total"] == {"pool aborted": 1}
@@ -138,7 +139,7 @@ def test_slots_of_one_name_in_two_namespaces_have_series_of_their_own(cluster):
     cluster.run(5)
     slot = cluster.slot()
     twin = slot.model_copy(update={"metadata": slot.metadata.model_copy(update={"namespace": "attic"})})
-    collector = FleetCollector(lambda: Fleet(slots=[slot, twin], label=PoolLabel(qualified=True)))
+    collector = FleetCollector(lambda: FleetSnapshot(slots=[slot, twin], label=PoolLabel(qualified=True)))
     series = [(sample.name, *sample.labels.values()) for family in collector.collect() for sample in family.samples]
     assert len(series) == len(set(series))
     assert {labels[1] for labels in series} == {"lab/pool", "attic/pool"}

@@ -15,16 +15,16 @@ from dataclasses import dataclass
 
 import pytest
 import yaml
-from monitored import ALERTS, ROOT, RULE_FILE, choices, targets
-from partners.process import ServerProcess, answers
+from devices.process import ServerProcess, tcp_ready
+from monitoring_config import ALERTS, ROOT, RULE_FILE, panel_queries, variable_selectors
 from prometheus_client.parser import text_string_to_metric_families
 
 from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.script import LEASE, OWN_NAMESPACE
-from kube_sandbox.ports import free_port
+from homelab_simulation.demo.scenarios.base import LEASE_NAME, OPERATOR_NAMESPACE
+from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
 
@@ -62,7 +62,7 @@ class Day:
 
 def start_prometheus(directory, day):
     pods = [
-        {"targets": [f"127.0.0.1:{port}"], "labels": {"namespace": OWN_NAMESPACE, "pod": pod}}
+        {"targets": [f"127.0.0.1:{port}"], "labels": {"namespace": OPERATOR_NAMESPACE, "pod": pod}}
         for pod, port in {"leader": day.leader, "standby": day.standby}.items()
     ]
     config = {
@@ -89,14 +89,14 @@ def start_standby(directory, kubeconfig, port):
     flags = [
         f"--kubeconfig={kubeconfig}",
         f"--namespace={pool.NAMESPACE}",
-        f"--own-namespace={OWN_NAMESPACE}",
-        f"--lease-name={LEASE}",
+        f"--own-namespace={OPERATOR_NAMESPACE}",
+        f"--lease-name={LEASE_NAME}",
         f"--metrics-address=127.0.0.1:{port}",
         "--health-address=",
         "--grpc-address=",
         "--page-address=",
     ]
-    return ServerProcess([*COMMAND, "manager", *flags], directory / "standby.log", answers(port))
+    return ServerProcess([*COMMAND, "manager", *flags], directory / "standby.log", tcp_ready(port))
 
 
 @pytest.fixture(scope="module")
@@ -123,13 +123,13 @@ def day(tmp_path_factory):
 
 
 def test_every_query_of_the_dashboard_is_answered_with_numbers(day):
-    assert [title for title, _, expression in targets() if not day.ever(expression)] == []
-    offered = {label: day.ask(f"label/{label}/values", **{"match[]": of}) for label, of in choices().items()}
+    assert [title for title, _, expression in panel_queries() if not day.ever(expression)] == []
+    offered = {label: day.ask(f"label/{label}/values", **{"match[]": of}) for label, of in variable_selectors().items()}
     assert offered == {"job": ["manager"], "group": [pool.GROUP]}
 
 
 def test_the_dashboard_tells_the_day_as_it_was(day):
-    panel = {title: expression for title, _, expression in targets()}
+    panel = {title: expression for title, _, expression in panel_queries()}
     for title, count in {"Off": 3, "Ready": 0, "Wanted": 0, "In trouble": 1}.items():
         eventually(lambda title=title, count=count: day.now(panel[title]) == [count], 60, what=title)
     assert {SlotPhase.OFF, SlotPhase.READY} <= {list(SlotPhase)[int(n)] for n in day.ever(panel["Phases"])}

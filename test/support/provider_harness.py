@@ -1,4 +1,4 @@
-"""A ProviderServer over a MemoryStore, serving on a free port of the loopback interface."""
+"""Runs a `ProviderServer` on a free loopback port, backed by a `MemoryStore`."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ import grpc
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_autoscaler.provider.server import ProviderOptions, ProviderServer
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.clock import SystemClock
-from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.stop import StopSignal
 from homelab_autoscaler.settings import Settings
 
@@ -27,44 +27,44 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
 
-_PATIENCE = 60.0
+_STOP_TIMEOUT = 60.0
 NAMESPACE = "homelab-autoscaler-system"
 
 
 class MemoryCache:
-    """The informers of a Cache, told of a MemoryStore's changes in the thread that makes them."""
+    """A fake cache whose informers deliver a `MemoryStore`'s changes synchronously."""
 
     def __init__(self, store: MemoryStore) -> None:
         self._store = store
-        self._known: dict[str, KubeObject] = {}
+        self._objects: dict[str, KubeObject] = {}
         self._handlers: list[tuple[type[KubeObject], Callable[[Any], None]]] = []
         self.version = store.version
-        store.listeners.append(self._changed)
+        store.listeners.append(self._dispatch)
 
     def informer(self, kind: type[KubeObject], *, namespace: str | None = None) -> _MemoryInformer:
-        """The informer of a kind; every namespace of the store is seen."""
+        """Return an informer for the kind. It covers all namespaces."""
         del namespace
         return _MemoryInformer(self, kind)
 
     def covering(self, kind: type[KubeObject], namespace: str) -> _MemoryInformer:
-        """The informer that sees objects of that kind in that namespace."""
+        """Return the same informer as `informer`."""
         return self.informer(kind, namespace=namespace)
 
     def add(self, kind: type[KubeObject], handler: Callable[[Any], None]) -> None:
-        """Tell the handler of what is there, then of every change."""
+        """Send the existing objects to the handler, then every change."""
         for obj in self._store.all(kind):
-            self._known[obj.uid] = obj
+            self._objects[obj.uid] = obj
             handler(CreateEvent(obj, initial=True))
         self._handlers.append((kind, handler))
 
-    def _changed(self, change: str, obj: KubeObject) -> None:
-        before = self._known.get(obj.uid)
+    def _dispatch(self, change: str, obj: KubeObject) -> None:
+        before = self._objects.get(obj.uid)
         event: CreateEvent[Any] | UpdateEvent[Any] | DeleteEvent[Any]
         if change == "DELETED":
-            self._known.pop(obj.uid, None)
+            self._objects.pop(obj.uid, None)
             event = DeleteEvent(obj)
         else:
-            self._known[obj.uid] = obj
+            self._objects[obj.uid] = obj
             event = CreateEvent(obj) if before is None else UpdateEvent(before, obj)
         for kind, handler in self._handlers:
             if isinstance(obj, kind):
@@ -93,8 +93,8 @@ class _Synced:
 
 
 @dataclass(frozen=True, slots=True)
-class Served:
-    """A provider that answers calls, and ways to call it."""
+class RunningProvider:
+    """A running provider, with helpers to connect to it."""
 
     server: ProviderServer
     store: MemoryStore
@@ -102,19 +102,21 @@ class Served:
     stop: StopSignal
 
     def channel(self) -> grpc.Channel:
-        """A channel as Cluster Autoscaler makes it: with the client Secret's certificate, or plaintext."""
+        """Open a channel as Cluster Autoscaler does, with the client Secret's certificate unless TLS is off."""
         if self.server.options.plaintext:
             return grpc.insecure_channel(self.address)
         return grpc.secure_channel(self.address, self.credentials())
 
     def credentials(self, *, role: str = "client") -> grpc.ChannelCredentials:
-        """Credentials from the Secret of a role."""
+        """Return credentials from the Secret of a role: `client` or `server`."""
         secret = self.store.get(Secret, f"{self.server.options.service}-{role}", NAMESPACE)
-        return grpc.ssl_channel_credentials(secret.entry("ca.crt"), secret.entry("tls.key"), secret.entry("tls.crt"))
+        return grpc.ssl_channel_credentials(
+            secret.decode_entry("ca.crt"), secret.decode_entry("tls.key"), secret.decode_entry("tls.crt")
+        )
 
     @contextmanager
     def stub(self) -> Iterator[pb_grpc.CloudProviderStub]:
-        """A client of the service."""
+        """Yield a client for the CloudProvider service."""
         with self.channel() as channel:
             yield pb_grpc.CloudProviderStub(channel)  # type: ignore[no-untyped-call]  # generated
 
@@ -127,12 +129,8 @@ def serve(
     namespace: str | None = "pool",
     settings: Settings | None = None,
     clock: Clock | None = None,
-) -> Iterator[Served]:
-    """Run a provider until the block ends.
-
-    Raises:
-        Exception: whatever ended the server early.
-    """
+) -> Iterator[RunningProvider]:
+    """Run a provider for the duration of the block. Errors during startup are raised in the caller's thread."""
     options = options or ProviderOptions(address="127.0.0.1:0", secrets_namespace=NAMESPACE)
     server = ProviderServer(
         cast("Client", store),
@@ -161,7 +159,7 @@ def serve(
             if not thread.is_alive():
                 raise RuntimeError("the provider ended before it served")
         host = options.address.rpartition(":")[0] or "127.0.0.1"
-        yield Served(server, store, f"{host}:{server.port}", stop)
+        yield RunningProvider(server, store, f"{host}:{server.port}", stop)
     finally:
         stop.set()
-        thread.join(_PATIENCE)
+        thread.join(_STOP_TIMEOUT)

@@ -17,7 +17,7 @@ _TABLE = re.compile(r"^\| ID \|.*\n\|[-:| ]+\n((?:\|.*\n?)+)", re.MULTILINE)
 _FILES = pytest.StashKey[set[Path]]()
 
 
-def documented(root: Path = ROOT) -> list[str]:
+def documented_ids(root: Path = ROOT) -> list[str]:
     """Return the ID of every requirement under docs/, including duplicates."""
     return [
         row.split("|")[1].strip()
@@ -27,7 +27,7 @@ def documented(root: Path = ROOT) -> list[str]:
     ]
 
 
-def marked(root: Path = ROOT) -> dict[str, set[Path]]:
+def files_by_requirement(root: Path = ROOT) -> dict[str, set[Path]]:
     """Return the test files that refer to each ID. The files are parsed, not imported."""
     files = defaultdict(set)
     for path in (root / "test").rglob("test_*.py"):
@@ -66,13 +66,13 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     config.addinivalue_line("markers", "requirement(*ids): the test checks these requirements from the tables in docs/")
     if requested := config.getoption("requirement"):
-        if unknown := sorted(set(requested) - set(documented(config.rootpath))):
+        if unknown := sorted(set(requested) - set(documented_ids(config.rootpath))):
             raise pytest.UsageError(
                 f"--requirement {', '.join(unknown)}: no table under docs/ has this ID. "
                 "Use a value from the ID column of a page such as docs/behaviour-claims.md."
             )
-        files = marked(config.rootpath)
-        config.stash[_FILES] = {path for one in requested for path in files.get(one, ())}
+        files = files_by_requirement(config.rootpath)
+        config.stash[_FILES] = {path for requirement_id in requested for path in files.get(requirement_id, ())}
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -86,7 +86,7 @@ def pytest_collection_modifyitems(config, items):
     if requested := set(config.getoption("requirement")):
         selected, deselected = [], []
         for item in items:
-            ids = {one for mark in item.iter_markers("requirement") for one in mark.args}
+            ids = {requirement_id for mark in item.iter_markers("requirement") for requirement_id in mark.args}
             (selected if ids & requested else deselected).append(item)
         config.hook.pytest_deselected(items=deselected)
         items[:] = selected

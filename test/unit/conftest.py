@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from lab.objects import Builders
+from harness.builders import Builders
 from memory_store import MemoryStore
 
 from homelab_api import names

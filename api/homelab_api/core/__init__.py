@@ -1,7 +1,7 @@
-"""Small typed views of built-in kinds: just the fields this project reads or writes.
+"""Partial models of built-in Kubernetes kinds, with only the fields that this project uses.
 
-A view is for reading and for creating; a change to a built-in object is always a patch, so that fields which
-the view does not know are never lost.
+Use them to read and create objects. Always modify a built-in object with a patch, because a full update would drop the
+fields that the model does not know.
 """
 
 from homelab_api.core.batch import Job, JobCondition, JobSpec, JobStatus

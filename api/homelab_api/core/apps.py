@@ -1,4 +1,4 @@
-"""appsv1 Deployment, as far as it says what is run. The package does not import it: few managers need it."""
+"""Partial model of apps/v1 Deployment. It is rarely needed, so `homelab_api.core` does not import it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
 
 
 class Container(KubeModel):
-    """What a container is started with."""
+    """The image and command line of a container."""
 
     name: str = ""
     image: str = ""
@@ -19,7 +19,7 @@ class Container(KubeModel):
 
 
 class TemplateSpec(KubeModel):
-    """The containers of a pod template."""
+    """The pod spec inside a pod template."""
 
     containers: list[Container] = Field(default_factory=list)
 
@@ -31,13 +31,13 @@ class Template(KubeModel):
 
 
 class DeploymentSpec(KubeModel):
-    """What a Deployment runs."""
+    """The spec of a Deployment."""
 
     template: Template = Field(default_factory=Template)
 
 
 class Deployment(KubeObject):
-    """appsv1 Deployment."""
+    """An apps/v1 Deployment."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("apps", "v1", "Deployment", "deployments")
 

@@ -1,4 +1,4 @@
-"""batchv1 Job: how every power command is sent."""
+"""Partial model of batch/v1 Job. Every power command runs as a Job."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo, Ti
 
 
 class JobSpec(KubeModel):
-    """The parts of a Job's spec that we set or read. `template` stays JSON: it is written once and never read."""
+    """The spec of a Job. `template` is kept as plain JSON."""
 
     suspend: bool | None = None
     ttl_seconds_after_finished: int | None = None
@@ -18,7 +18,7 @@ class JobSpec(KubeModel):
 
 
 class JobCondition(KubeModel):
-    """Complete, Failed, FailureTarget, SuccessCriteriaMet or Suspended."""
+    """A Job condition: Complete, Failed, FailureTarget, SuccessCriteriaMet or Suspended."""
 
     type: str
     status: str
@@ -28,7 +28,7 @@ class JobCondition(KubeModel):
 
 
 class JobStatus(KubeModel):
-    """What the Job controller reports."""
+    """The status of a Job."""
 
     start_time: Time | None = None
     completion_time: Time | None = None
@@ -40,33 +40,33 @@ class JobStatus(KubeModel):
 
 
 class Job(KubeObject):
-    """batchv1 Job."""
+    """A batch/v1 Job."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("batch", "v1", "Job", "jobs")
 
     spec: JobSpec = Field(default_factory=JobSpec)
     status: JobStatus = Field(default_factory=JobStatus)
 
-    def condition(self, kind: str) -> JobCondition | None:
-        """The condition of that type if its status is True."""
-        return next((c for c in self.status.conditions if c.type == kind and c.status == "True"), None)
+    def condition(self, condition_type: str) -> JobCondition | None:
+        """Return the condition of the given type if its status is True, otherwise None."""
+        return next((c for c in self.status.conditions if c.type == condition_type and c.status == "True"), None)
 
     @property
     def succeeded(self) -> bool:
-        """The Job finished well: its commands ran. This says nothing about the machine."""
+        """Whether the Job completed successfully. This does not prove that the machine's power state changed."""
         return self.condition("Complete") is not None
 
     @property
     def failed(self) -> bool:
-        """The Job finished badly (exit code, deadline, or a refused pod)."""
+        """Whether the Job failed, for example because of an exit code, its deadline or a rejected pod."""
         return self.condition("Failed") is not None
 
     @property
     def finished(self) -> bool:
-        """Complete or Failed: no pod of it will be started any more."""
+        """Whether the Job succeeded or failed. A finished Job starts no more pods."""
         return self.succeeded or self.failed
 
     @property
     def suspended(self) -> bool:
-        """True while the Job waits for its release (spec.suspend)."""
+        """Whether `spec.suspend` is set."""
         return bool(self.spec.suspend)

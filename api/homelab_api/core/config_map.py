@@ -1,4 +1,4 @@
-"""corev1 ConfigMap: how the manager tells an agent on a machine what to look for."""
+"""Partial model of core/v1 ConfigMap, used to configure the reclaim agent."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from homelab_api.meta import KubeObject, ResourceInfo
 
 
 class ConfigMap(KubeObject):
-    """corev1 ConfigMap."""
+    """A core/v1 ConfigMap."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "ConfigMap", "configmaps")
 

@@ -1,4 +1,4 @@
-"""coordinationv1 Lease: kubelet heartbeats and leader election."""
+"""Partial model of coordination.k8s.io/v1 Lease, used for kubelet heartbeats and leader election."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from homelab_api.meta import KubeModel, KubeObject, MicroTime, ResourceInfo
 
 
 class LeaseSpec(KubeModel):
-    """Who holds the lease and when it was renewed, by the holder's clock."""
+    """The holder of a Lease and its renewal times. The times come from the holder's clock."""
 
     holder_identity: str | None = None
     lease_duration_seconds: int | None = None
@@ -20,7 +20,7 @@ class LeaseSpec(KubeModel):
 
 
 class Lease(KubeObject):
-    """coordinationv1 Lease."""
+    """A coordination.k8s.io/v1 Lease."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("coordination.k8s.io", "v1", "Lease", "leases")
 

@@ -1,4 +1,4 @@
-"""corev1 Node: what a kubelet registers. Named CoreNode here, since our own `Node` is a slot."""
+"""Partial model of core/v1 Node. The class is called CoreNode because `Node` is this project's slot resource."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
 from homelab_api.schema import LabelKey, LabelValue, NotInCrd, OneOf
 
 INTERNAL_IP: Final = "InternalIP"
-"""Type of the addresses that a machine has inside the cluster."""
+"""Address type of a node's cluster-internal IP addresses."""
 
 
 class Taint(KubeModel):
-    """A taint; identity is (key, effect)."""
+    """A node taint, identified by its key and effect."""
 
     key: LabelKey
-    """The taint's key, NAME or DOMAIN/NAME."""
+    """Taint key: NAME or DOMAIN/NAME."""
     effect: Annotated[str, OneOf(("NoSchedule", "PreferNoSchedule", "NoExecute"))]
-    """What it does to pods that do not tolerate it."""
+    """Effect on pods that do not tolerate the taint."""
     value: LabelValue | None = None
-    """An optional value; it is not part of the taint's identity."""
+    """Optional value. It is not part of the taint's identity."""
     time_added: Annotated[Time | None, NotInCrd()] = None
-    """When it was put on a node; of nodes only."""
+    """When the taint was added. Only set on core Nodes."""
 
 
 class NodeSpec(KubeModel):
-    """The parts of a node's spec that we read or set by patch."""
+    """The fields of a node's spec that the operator reads or patches."""
 
     provider_id: str = Field(default="", alias="providerID")
     unschedulable: bool = False
@@ -35,7 +35,7 @@ class NodeSpec(KubeModel):
 
 
 class NodeCondition(KubeModel):
-    """A node condition as the kubelet or the node lifecycle controller wrote it."""
+    """A node condition, written by the kubelet or the node lifecycle controller."""
 
     type: str
     status: str
@@ -45,21 +45,21 @@ class NodeCondition(KubeModel):
 
 
 class NodeInfo(KubeModel):
-    """What a kubelet tells of its machine."""
+    """Machine identifiers reported by the kubelet."""
 
     system_uuid: str = Field(default="", alias="systemUUID")
     machine_id: str = Field(default="", alias="machineID")
 
 
 class NodeAddress(KubeModel):
-    """Where a machine is reached, as its kubelet or a cloud controller tells."""
+    """A node address, reported by the kubelet or a cloud controller."""
 
     type: str
     address: str
 
 
 class NodeStatus(KubeModel):
-    """What we read; every other status field is left alone."""
+    """The fields of a node's status that the operator reads."""
 
     conditions: list[NodeCondition] = Field(default_factory=list)
     capacity: dict[str, str] = Field(default_factory=dict)
@@ -69,18 +69,18 @@ class NodeStatus(KubeModel):
 
 
 class CoreNode(KubeObject):
-    """corev1 Node."""
+    """A core/v1 Node."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Node", "nodes", namespaced=False)
 
     spec: NodeSpec = Field(default_factory=NodeSpec)
     status: NodeStatus = Field(default_factory=NodeStatus)
 
-    def condition(self, kind: str) -> NodeCondition | None:
-        """The condition of that type, if the node has it."""
-        return next((entry for entry in self.status.conditions if entry.type == kind), None)
+    def condition(self, condition_type: str) -> NodeCondition | None:
+        """Return the condition of the given type, or None."""
+        return next((entry for entry in self.status.conditions if entry.type == condition_type), None)
 
     @property
     def internal_ip(self) -> str:
-        """Its first address inside the cluster, "" if it has none."""
+        """The node's first InternalIP address, or "" if it has none."""
         return next((entry.address for entry in self.status.addresses if entry.type == INTERNAL_IP), "")

@@ -1,4 +1,4 @@
-"""corev1 Pod: for draining nodes and for knowing that a Job's container is gone."""
+"""Partial model of core/v1 Pod, used to drain nodes and to inspect the pods of Jobs."""
 
 from __future__ import annotations
 
@@ -9,29 +9,29 @@ from pydantic import Field
 from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
 
 
-class ClaimedVolume(KubeModel):
-    """The claim that a volume of a pod stands for."""
+class PersistentVolumeClaimSource(KubeModel):
+    """A pod volume's reference to a PersistentVolumeClaim."""
 
     claim_name: str = ""
 
 
 class PodVolume(KubeModel):
-    """A volume of a pod, as far as it may be a persistent one."""
+    """A pod volume. Only the sources that involve a PersistentVolumeClaim are modelled."""
 
     name: str = ""
-    persistent_volume_claim: ClaimedVolume | None = None
+    persistent_volume_claim: PersistentVolumeClaimSource | None = None
     ephemeral: dict[str, object] | None = None
 
 
 class PodContainer(KubeModel):
-    """A container of a pod, as far as somebody asks."""
+    """The name and image of a container."""
 
     name: str = ""
     image: str = ""
 
 
 class PodSpec(KubeModel):
-    """Where a pod runs, and with which images and volumes."""
+    """The node, containers and volumes of a pod."""
 
     node_name: str = ""
     containers: list[PodContainer] = Field(default_factory=list)
@@ -39,7 +39,7 @@ class PodSpec(KubeModel):
 
 
 class ContainerStatus(KubeModel):
-    """What became of a container, as its kubelet says."""
+    """The status of a container, as reported by the kubelet."""
 
     name: str = ""
     state: dict[str, dict[str, object] | None] = Field(default_factory=dict)
@@ -48,14 +48,14 @@ class ContainerStatus(KubeModel):
 
     @property
     def ever_started(self) -> bool:
-        """Whether it runs, or ran; one that was killed before it began has no start."""
+        """Whether the container is running or has run. False if it was killed before it started."""
         if self.restart_count or any(self.last_state.values()):
             return True
         return any(entry.get("startedAt") for entry in self.state.values() if entry)
 
     @property
     def terminated(self) -> tuple[int, str] | None:
-        """Exit code and termination message; None while it has not ended."""
+        """The exit code and termination message, or None if the container has not terminated."""
         entry = self.state.get("terminated")
         if not entry:
             return None
@@ -63,19 +63,19 @@ class ContainerStatus(KubeModel):
         return (code if isinstance(code, int) else -1), str(entry.get("message") or "")
 
     @property
-    def end_reason(self) -> str:
-        """Kubernetes' word for how it ended; "" while it has not."""
+    def termination_reason(self) -> str:
+        """The reason of the terminated state, or "" if the container has not terminated."""
         return str((self.state.get("terminated") or {}).get("reason") or "")
 
     @property
-    def waits_for(self) -> str:
-        """Kubernetes' word for why it does not run; "" if it does, or did."""
+    def waiting_reason(self) -> str:
+        """The reason of the waiting state, or "" if the container is not waiting."""
         waiting = self.state.get("waiting")
         return str(waiting.get("reason") or "") if waiting else ""
 
 
 class PodCondition(KubeModel):
-    """A step of a pod's way, and why it has not been taken."""
+    """A pod condition."""
 
     type: str = ""
     status: str = ""
@@ -84,7 +84,7 @@ class PodCondition(KubeModel):
 
 
 class PodStatus(KubeModel):
-    """How far a pod got."""
+    """The status of a pod."""
 
     phase: str = ""
     reason: str = ""
@@ -95,7 +95,7 @@ class PodStatus(KubeModel):
 
 
 class Pod(KubeObject):
-    """corev1 Pod."""
+    """A core/v1 Pod."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Pod", "pods")
 
@@ -104,19 +104,22 @@ class Pod(KubeObject):
 
     @property
     def ended(self) -> bool:
-        """Whether nothing of it runs any more, nor ever will."""
+        """Whether the pod is in a terminal phase, Succeeded or Failed."""
         return self.status.phase in {"Succeeded", "Failed"}
 
     @property
     def ever_ran(self) -> bool:
-        """Whether any container of it was ever started, as far as a kubelet has said."""
-        told = (*self.status.container_statuses, *self.status.init_container_statuses)
-        return self.status.phase in {"Running", "Succeeded"} or any(entry.ever_started for entry in told)
+        """Whether the kubelet has reported that any container of the pod started."""
+        statuses = (*self.status.container_statuses, *self.status.init_container_statuses)
+        return self.status.phase in {"Running", "Succeeded"} or any(entry.ever_started for entry in statuses)
 
     @property
-    def volume_claims(self) -> list[str]:
-        """Names of the PersistentVolumeClaims that it uses; Kubernetes names those of ephemeral volumes by a rule."""
-        found = [
+    def pvc_names(self) -> list[str]:
+        """Names of the pod's PersistentVolumeClaims, including the `<pod>-<volume>` claims of ephemeral volumes."""
+        named_claims = [
             volume.persistent_volume_claim.claim_name for volume in self.spec.volumes if volume.persistent_volume_claim
         ]
-        return [*found, *(f"{self.name}-{volume.name}" for volume in self.spec.volumes if volume.ephemeral is not None)]
+        return [
+            *named_claims,
+            *(f"{self.name}-{volume.name}" for volume in self.spec.volumes if volume.ephemeral is not None),
+        ]

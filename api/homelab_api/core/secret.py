@@ -1,4 +1,4 @@
-"""corev1 Secret: where the certificates that the manager makes are kept."""
+"""Partial model of core/v1 Secret, used to store the certificates that the manager generates."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from homelab_api.meta import KubeObject, ResourceInfo
 
 
 class Secret(KubeObject):
-    """corev1 Secret. `data` holds base64 text, as on the wire; `entry` and `encode` translate."""
+    """A core/v1 Secret. The values in `data` are base64-encoded, as they are on the wire."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Secret", "secrets")
 
     type: str = "Opaque"
     data: dict[str, str] = Field(default_factory=dict)
 
-    def entry(self, key: str) -> bytes:
-        """The bytes of one entry.
+    def decode_entry(self, key: str) -> bytes:
+        """Return the decoded value for a key.
 
         Raises:
-            KeyError: there is no such entry.
-            ValueError: it is not base64.
+            KeyError: The key does not exist.
+            ValueError: The value is not valid base64.
         """
         try:
             return base64.b64decode(self.data[key], validate=True)
@@ -33,5 +33,5 @@ class Secret(KubeObject):
 
     @staticmethod
     def encode(entries: dict[str, bytes]) -> dict[str, str]:
-        """Bytes as `data` wants them."""
+        """Base64-encode values for use in `data`."""
         return {key: base64.b64encode(value).decode() for key, value in entries.items()}

@@ -1,4 +1,4 @@
-"""VolumeAttachment and PersistentVolumeClaim: what is still attached to a node, and whose it is."""
+"""Partial models of VolumeAttachment and PersistentVolumeClaim, used to wait for volumes to detach."""
 
 from __future__ import annotations
 
@@ -10,20 +10,20 @@ from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
 
 
 class VolumeAttachmentSource(KubeModel):
-    """The volume that is attached."""
+    """The attached volume."""
 
     persistent_volume_name: str | None = None
 
 
 class VolumeAttachmentSpec(KubeModel):
-    """Which volume is attached where."""
+    """The volume and the node that it is attached to."""
 
     node_name: str = ""
     source: VolumeAttachmentSource = Field(default_factory=VolumeAttachmentSource)
 
 
 class VolumeAttachment(KubeObject):
-    """storage.k8s.io/v1 VolumeAttachment. It exists from the wish to attach until the volume is detached."""
+    """A storage.k8s.io/v1 VolumeAttachment. It exists from the attach request until the volume is detached."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(
         "storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", namespaced=False
@@ -33,18 +33,18 @@ class VolumeAttachment(KubeObject):
 
     @property
     def volume(self) -> str:
-        """The persistent volume's name; the attachment's own for a volume without one."""
+        """The name of the PersistentVolume, or the attachment's own name if there is no PersistentVolume."""
         return self.spec.source.persistent_volume_name or self.name
 
 
 class PersistentVolumeClaimSpec(KubeModel):
-    """Which volume a claim is bound to."""
+    """The volume that a PersistentVolumeClaim is bound to."""
 
     volume_name: str = ""
 
 
 class PersistentVolumeClaim(KubeObject):
-    """corev1 PersistentVolumeClaim."""
+    """A core/v1 PersistentVolumeClaim."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 

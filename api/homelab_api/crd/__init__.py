@@ -1,13 +1,16 @@
-"""CustomResourceDefinitions generated from the types. Heavy to import and not needed at run time: use it on purpose."""
+"""Generates CustomResourceDefinitions from the API types. Start with `definition`.
 
-from homelab_api.crd.definition import CATEGORY, DEFINITIONS, Column, Definition, definitions
+This package is slow to import and the controllers do not need it, so import it only where CRDs are generated.
+"""
+
+from homelab_api.crd.definition import CATEGORY, DEFINITIONS, Definition, PrinterColumn, definitions
 from homelab_api.crd.openapi import SchemaError, field_descriptions, model_description, object_schema
 
 __all__ = [
     "CATEGORY",
     "DEFINITIONS",
-    "Column",
     "Definition",
+    "PrinterColumn",
     "SchemaError",
     "definitions",
     "field_descriptions",

@@ -1,4 +1,4 @@
-"""The CustomResourceDefinitions of this product: names, columns and the schema of each kind."""
+"""The project's CustomResourceDefinitions: names, printer columns and schema of each kind."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.crd.openapi import model_description, object_schema
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.revision import SCHEMA
+from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
 
 CATEGORY: Final = "homelab"
-"""`kubectl get homelab` lists everything of ours."""
+"""CRD category. `kubectl get homelab` lists the objects of all these kinds."""
 
 
 @dataclass(frozen=True, slots=True)
-class Column:
-    """A printer column. Columns with priority above 0 show with `-o wide`."""
+class PrinterColumn:
+    """A printer column. Columns with a priority above 0 only appear with `-o wide`."""
 
     name: str
     path: str
@@ -29,7 +29,7 @@ class Column:
     priority: int = 0
 
     def to_json(self) -> JsonObject:
-        """As the CRD wants it."""
+        """Return the column as an entry of `additionalPrinterColumns`."""
         body: JsonObject = {
             "name": self.name,
             "type": self.type,
@@ -41,22 +41,22 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class Definition:
-    """One kind: its model, how people call it, and how it is listed."""
+    """The inputs for one CRD: the model, its short names and its printer columns."""
 
     model: type[KubeObject]
     short_names: tuple[str, ...]
-    columns: tuple[Column, ...]
+    columns: tuple[PrinterColumn, ...]
     selectable: tuple[str, ...] = ()
-    """JSON paths that a field selector may name (Kubernetes 1.31; older servers leave them out)."""
+    """JSON paths allowed in field selectors. API servers older than Kubernetes 1.31 ignore them."""
 
     def to_json(self) -> JsonObject:
-        """The CustomResourceDefinition."""
+        """Return the CustomResourceDefinition manifest."""
         info = self.model.resource
         fields = {"selectableFields": [{"jsonPath": path} for path in self.selectable]} if self.selectable else {}
         return {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
-            "metadata": {"name": info.group_resource, "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA)}},
+            "metadata": {"name": info.group_resource, "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA_REVISION)}},
             "spec": {
                 "group": info.group,
                 "names": {
@@ -84,7 +84,7 @@ class Definition:
 
     def _schema(self) -> JsonObject:
         root = object_schema(self.model, skip=frozenset({"metadata", "status"}))
-        status = object_schema(self.model.model_fields["status"].annotation, defaults=False)  # type: ignore[arg-type] # every kind of ours has a status model
+        status = object_schema(self.model.model_fields["status"].annotation, defaults=False)  # type: ignore[arg-type] # each kind has a status model
         properties = {
             "apiVersion": {"type": "string", "description": f"`{self.model.resource.api_version}`."},
             "kind": {"type": "string", "description": f"`{self.model.resource.kind}`."},
@@ -96,24 +96,24 @@ class Definition:
         return root | {"description": model_description(self.model), "properties": properties, "required": required}
 
 
-_AGE: Final = Column("Age", ".metadata.creationTimestamp", "Time since the object was created.", type="date")
+_AGE: Final = PrinterColumn("Age", ".metadata.creationTimestamp", "Time since the object was created.", type="date")
 
 DEFINITIONS: Final = (
     Definition(
         Group,
         ("pool", "pools"),
         (
-            Column("Slots", ".status.slots", "Slots of the pool.", type="integer"),
-            Column("On", ".status.on", "Machines whose kubelet speaks.", type="integer"),
-            Column("Off", ".status.off", "The others: switched off, or silent.", type="integer"),
-            Column("Target", ".status.target", "Machines that are wanted.", type="integer"),
-            Column("Health", ".status.health", "Health of the pool."),
-            Column(
+            PrinterColumn("Slots", ".status.slots", "Number of slots in the pool.", type="integer"),
+            PrinterColumn("On", ".status.on", "Machines with a kubelet heartbeat.", type="integer"),
+            PrinterColumn("Off", ".status.off", "Machines without a kubelet heartbeat.", type="integer"),
+            PrinterColumn("Target", ".status.target", "Number of requested machines.", type="integer"),
+            PrinterColumn("Health", ".status.health", "Health of the pool."),
+            PrinterColumn(
                 "Frozen",
                 '.status.conditions[?(@.type=="Frozen")].status',
-                "Whether nothing of the pool is switched for now; the condition says until when, and why.",
+                "Whether power operations are frozen. The Frozen condition gives the reason and end time.",
             ),
-            Column("Last-Action", ".status.lastScaleAction", "The last change of the target."),
+            PrinterColumn("Last-Action", ".status.lastScaleAction", "The last change of the target."),
             _AGE,
         ),
     ),
@@ -121,45 +121,45 @@ DEFINITIONS: Final = (
         Node,
         ("slot", "slots"),
         (
-            Column("Phase", ".status.phase", "What the slot reports."),
-            Column(
+            PrinterColumn("Phase", ".status.phase", "Phase of the slot."),
+            PrinterColumn(
                 "Power",
                 '.status.conditions[?(@.type=="Observed")].reason',
-                "What is known of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.",
+                "Observed state of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.",
             ),
-            Column("Group", r".metadata.labels.infra\.homecluster\.dev/group", "The pool."),
-            Column("Claim", ".status.claim", "The live claim that wants the machine."),
-            Column("Since", ".status.lastTransitionTime", "Time since the phase changed.", type="date"),
-            Column("24h", ".status.activationsLast24H", "Boots in the last 24 hours.", type="integer"),
+            PrinterColumn("Group", r".metadata.labels.infra\.homecluster\.dev/group", "The pool."),
+            PrinterColumn("Claim", ".status.claim", "The active claim for the machine."),
+            PrinterColumn("Since", ".status.lastTransitionTime", "Time since the phase changed.", type="date"),
+            PrinterColumn("24h", ".status.activationsLast24H", "Boots in the last 24 hours.", type="integer"),
             _AGE,
-            Column(
+            PrinterColumn(
                 "Usable",
                 '.status.conditions[?(@.type=="Usable")].message',
-                "Why the machine cannot take work, if it cannot.",
+                "Why the node cannot accept pods, if it cannot.",
                 priority=1,
             ),
-            Column("Node", ".spec.kubernetesNodeName", "Name of the machine's Kubernetes node.", priority=1),
-            Column("Last-Claim", ".status.lastClaim.name", "The claim that ended last.", priority=1),
-            Column("Reason", ".status.lastClaim.reason", "Why that claim ended.", priority=1),
+            PrinterColumn("Node", ".spec.kubernetesNodeName", "Name of the machine's Kubernetes node.", priority=1),
+            PrinterColumn("Last-Claim", ".status.lastClaim.name", "The most recently finished claim.", priority=1),
+            PrinterColumn("Reason", ".status.lastClaim.reason", "Why that claim ended.", priority=1),
         ),
     ),
     Definition(
         NodeClaim,
         ("claim", "claims"),
         (
-            Column("Slot", ".spec.slotRef.name", "The slot whose machine is wanted."),
-            Column("Phase", ".status.phase", "How far the request is."),
-            Column("Attempt", ".status.attempt", "Which consecutive attempt this is.", type="integer"),
-            Column("Reason", ".status.reason", "Why the claim is in its phase."),
-            # Not of type date: that prints the time since, and an instant to come would print as invalid.
-            Column("Deadline", ".spec.deadlineAt", "When the boot must be done."),
-            Column("Withdrawn", ".metadata.deletionTimestamp", "Time since it was withdrawn.", type="date"),
-            Column("Until", ".spec.expiresAt", "Until when the machine is wanted, if its claim ends by itself."),
+            PrinterColumn("Slot", ".spec.slotRef.name", "The requested slot."),
+            PrinterColumn("Phase", ".status.phase", "Phase of the claim."),
+            PrinterColumn("Attempt", ".status.attempt", "Number of this consecutive startup attempt.", type="integer"),
+            PrinterColumn("Reason", ".status.reason", "Why the claim is in its phase."),
+            # Not of type date: kubectl prints a date as an age, which is "<invalid>" for a time in the future.
+            PrinterColumn("Deadline", ".spec.deadlineAt", "Deadline for the startup."),
+            PrinterColumn("Withdrawn", ".metadata.deletionTimestamp", "Time since the claim was deleted.", type="date"),
+            PrinterColumn("Until", ".spec.expiresAt", "When the claim expires, if it has an expiry time."),
             _AGE,
-            Column("Call", ".spec.call", "Who asked.", priority=1),
-            Column("Node", ".status.nodeName", "The machine's Kubernetes node.", priority=1),
-            Column("Job", ".status.jobName", "The startup Job.", priority=1),
-            Column("Message", ".status.message", "Why, in words.", priority=1),
+            PrinterColumn("Call", ".spec.call", "Source of the claim.", priority=1),
+            PrinterColumn("Node", ".status.nodeName", "The machine's Kubernetes node.", priority=1),
+            PrinterColumn("Job", ".status.jobName", "The startup Job.", priority=1),
+            PrinterColumn("Message", ".status.message", "Human-readable details.", priority=1),
         ),
         selectable=(".spec.slotRef.name",),
     ),
@@ -167,9 +167,9 @@ DEFINITIONS: Final = (
         NodeReclaim,
         ("reclaim", "reclaims"),
         (
-            Column("Phase", ".status.phase", "How far the reclaim is."),
-            Column("Source", ".spec.source", "Who took the machine back."),
-            Column("Reason", ".spec.reason", "Why."),
+            PrinterColumn("Phase", ".status.phase", "Phase of the reclaim."),
+            PrinterColumn("Source", ".spec.source", "What triggered the reclaim."),
+            PrinterColumn("Reason", ".spec.reason", "Why the machine was reclaimed."),
             _AGE,
         ),
     ),
@@ -177,13 +177,13 @@ DEFINITIONS: Final = (
         ScheduledMachine,
         ("sm",),
         (
-            Column("Phase", ".status.phase", "What the machine does."),
-            Column("InSchedule", ".status.inSchedule", "Whether a window is open.", type="boolean"),
-            Column("Enabled", ".spec.schedule.enabled", "Whether the schedule is followed.", type="boolean"),
-            Column("Schedule Days", ".spec.schedule.daysOfWeek", "Days of the schedule."),
-            Column("Schedule Hours", ".spec.schedule.hoursOfDay", "Hours of the schedule."),
-            Column("KillSwitch", ".spec.killSwitch", "Whether the machine is kept away.", type="boolean"),
-            Column("Next", '.status.conditions[?(@.type=="Scheduled")].message', "What comes next, and when."),
+            PrinterColumn("Phase", ".status.phase", "Phase of the ScheduledMachine."),
+            PrinterColumn("InSchedule", ".status.inSchedule", "Whether a window is open.", type="boolean"),
+            PrinterColumn("Enabled", ".spec.schedule.enabled", "Whether the schedule is enabled.", type="boolean"),
+            PrinterColumn("Schedule Days", ".spec.schedule.daysOfWeek", "Days of the schedule."),
+            PrinterColumn("Schedule Hours", ".spec.schedule.hoursOfDay", "Hours of the schedule."),
+            PrinterColumn("KillSwitch", ".spec.killSwitch", "Whether the kill switch is on.", type="boolean"),
+            PrinterColumn("Next", '.status.conditions[?(@.type=="Scheduled")].message', "The next scheduled change."),
             _AGE,
         ),
     ),
@@ -191,5 +191,5 @@ DEFINITIONS: Final = (
 
 
 def definitions() -> list[JsonObject]:
-    """Every CustomResourceDefinition, ready to be applied."""
+    """Return the manifests of all CustomResourceDefinitions."""
     return [entry.to_json() for entry in DEFINITIONS]

@@ -1,7 +1,7 @@
-"""From a model to a structural OpenAPI schema, as CustomResourceDefinitions want it.
+"""Converts a pydantic model to the structural OpenAPI schema that a CustomResourceDefinition requires.
 
-A structural schema has one type per value and no references, so models are written out in place. Descriptions are
-the docstrings below the fields; they are read from the source here, which keeps importing the types free of it.
+A structural schema cannot contain references, so nested models are inlined. Field descriptions come from the docstrings
+below the fields. They are parsed from the source code here, so that importing the types stays fast.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from homelab_api.schema import (
     DURATION_RULE,
     AnyObject,
     Bounds,
-    ListKind,
+    CelRule,
+    ExplicitDefault,
+    ListType,
     NotInCrd,
     Nullable,
     OneOf,
-    Rule,
-    ShapeOf,
-    Shown,
+    SchemaFrom,
     Unbounded,
 )
 
@@ -39,122 +39,134 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _DEFAULT_MAX_LENGTH: Final = 1024
-_MARKS: Final = (AnyObject, Bounds, ListKind, NotInCrd, Nullable, OneOf, Rule, ShapeOf, Shown, Unbounded)
+_MARKERS: Final = (
+    AnyObject,
+    Bounds,
+    ListType,
+    NotInCrd,
+    Nullable,
+    OneOf,
+    CelRule,
+    SchemaFrom,
+    ExplicitDefault,
+    Unbounded,
+)
 
 
 class SchemaError(TypeError):
-    """A type cannot be said in a structural schema."""
+    """A model cannot be expressed as a structural schema."""
 
 
 @cache
 def field_descriptions(model: type[BaseModel]) -> dict[str, str]:
-    """The docstring below each field, of the model and its bases, by field name."""
-    found: dict[str, str] = {}
+    """Return the docstring below each field of the model and its base classes, keyed by field name."""
+    descriptions: dict[str, str] = {}
     for base in reversed(model.__mro__):
         if base is object or not issubclass(base, BaseModel) or base.__module__.startswith("pydantic"):
             continue
-        found |= _own_field_descriptions(base)
-    return found
+        descriptions |= _own_field_descriptions(base)
+    return descriptions
 
 
 @cache
 def _own_field_descriptions(model: type[BaseModel]) -> dict[str, str]:
     """Read the field docstrings from one class's source. Cached because all models share their base classes."""
-    found: dict[str, str] = {}
+    descriptions: dict[str, str] = {}
     body = ast.parse(textwrap.dedent(inspect.getsource(model))).body[0]
     assert isinstance(body, ast.ClassDef)
     for statement, following in zip(body.body, body.body[1:], strict=False):
         match statement, following:
             case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
-                found[name] = inspect.cleandoc(text)
-    return found
+                descriptions[name] = inspect.cleandoc(text)
+    return descriptions
 
 
 def model_description(model: type[BaseModel]) -> str:
-    """The model's own docstring."""
+    """Return the model's class docstring."""
     return inspect.cleandoc(model.__doc__ or "")
 
 
 def object_schema(model: type[KubeModel], *, defaults: bool = True, skip: frozenset[str] = frozenset()) -> JsonObject:
-    """The schema of a model.
+    """Return the OpenAPI schema of a model.
 
     Args:
-        model: the model.
-        defaults: whether Python's defaults become the API server's; off for status, which nobody declares.
-        skip: names of fields to leave out.
+        model: The model to convert.
+        defaults: Whether to emit the Python defaults as schema defaults. Pass False for a status.
+        skip: Names of fields to omit.
 
     Raises:
-        SchemaError: when a field has no description, or a type that has no schema.
+        SchemaError: A field has no description, or its type has no structural schema.
     """
-    described = field_descriptions(model)
+    descriptions = field_descriptions(model)
     properties: JsonObject = {}
     required: list[str] = []
     for name, field in model.model_fields.items():
-        if name in skip or any(isinstance(mark, NotInCrd) for mark in field.metadata):
+        if name in skip or any(isinstance(marker, NotInCrd) for marker in field.metadata):
             continue
-        if name not in described:
+        if name not in descriptions:
             raise SchemaError(f"{model.__name__}.{name} has no description: write a docstring below the field")
-        wire = field.alias or name
+        json_name = field.alias or name
         schema = _value_schema(f"{model.__name__}.{name}", field.annotation, field.metadata, defaults=defaults)
-        properties[wire] = {"description": described[name], **schema}
+        properties[json_name] = {"description": descriptions[name], **schema}
         if field.is_required():
-            required.append(wire)
+            required.append(json_name)
         elif defaults:
-            properties[wire] |= _default(field)
+            properties[json_name] |= _default_keyword(field)
     schema = {"type": "object", "description": model_description(model), "properties": properties}
     if required:
         schema["required"] = required
-    return schema | _rules(list(model.rules))
+    return schema | _validations(list(model.rules))
 
 
-def _repeated(field: JsonObject) -> JsonObject:
-    """A field that an earlier place describes: without its description, and with one text for each rule."""
-    kept = {key: value for key, value in field.items() if key != "description"}
-    for rule in kept.get("x-kubernetes-validations", ()):
+def _without_description(field: JsonObject) -> JsonObject:
+    """Shorten a field that is described elsewhere in the schema: drop its description and redundant rule messages."""
+    shortened = {key: value for key, value in field.items() if key != "description"}
+    for rule in shortened.get("x-kubernetes-validations", ()):
         if "messageExpression" in rule:
             rule.pop("message", None)
-    return kept
+    return shortened
 
 
-def _value_schema(where: str, annotation: Any, marks: list[Any], *, defaults: bool) -> JsonObject:
-    annotation, marks = _unwrap(annotation, marks)
-    shape = next((mark for mark in marks if isinstance(mark, ShapeOf)), None)
-    if any(isinstance(mark, AnyObject) for mark in marks):
+def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: bool) -> JsonObject:
+    annotation, markers = _unwrap(annotation, markers)
+    source = next((marker for marker in markers if isinstance(marker, SchemaFrom)), None)
+    if any(isinstance(marker, AnyObject) for marker in markers):
         return {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    schema = _type_schema(where, _named(shape.model) if shape else annotation, defaults=defaults)
-    if shape and not shape.described:
-        schema["properties"] = {name: _repeated(field) for name, field in schema["properties"].items()}
+    schema = _type_schema(path, _resolve_model(source.model) if source else annotation, defaults=defaults)
+    if source and not source.described:
+        schema["properties"] = {name: _without_description(field) for name, field in schema["properties"].items()}
     nested = schema.pop("x-kubernetes-validations", [])
-    for mark in marks:
-        match mark:
+    for marker in markers:
+        match marker:
             case Bounds():
-                schema |= mark.to_json()
+                schema |= marker.to_json()
             case OneOf():
-                schema["enum"] = [str(value) for value in mark.values]
+                schema["enum"] = [str(value) for value in marker.values]
                 schema.pop("maxLength", None)
             case Nullable():
                 schema["nullable"] = True
             case Unbounded():
                 schema.pop("maxLength", None)
-            case ListKind():
-                schema["x-kubernetes-list-type"] = mark.kind
-                if mark.keys:
-                    schema["x-kubernetes-list-map-keys"] = list(mark.keys)
-    return schema | _rules([mark for mark in marks if isinstance(mark, Rule)], nested)
+            case ListType():
+                schema["x-kubernetes-list-type"] = marker.kind
+                if marker.keys:
+                    schema["x-kubernetes-list-map-keys"] = list(marker.keys)
+    return schema | _validations([marker for marker in markers if isinstance(marker, CelRule)], nested)
 
 
-def _named(model: type | str) -> type:
+def _resolve_model(model: type | str) -> type:
+    """Return the model class, importing it if it is given as `module:Class`."""
     if isinstance(model, type):
         return model
     module, _, name = model.partition(":")
-    found = getattr(importlib.import_module(module), name)
-    assert isinstance(found, type)
-    return found
+    resolved = getattr(importlib.import_module(module), name)
+    assert isinstance(resolved, type)
+    return resolved
 
 
-def _unwrap(annotation: Any, marks: list[Any]) -> tuple[Any, list[Any]]:
-    """Take `Annotated[...]` and `... | None` off, and gather the marks; the inner ones come first."""
-    outer = [mark for mark in marks if isinstance(mark, _MARKS)]
+def _unwrap(annotation: Any, markers: list[Any]) -> tuple[Any, list[Any]]:
+    """Strip `Annotated[...]` and `| None` from a type. Return the bare type and its markers, innermost first."""
+    outer = [marker for marker in markers if isinstance(marker, _MARKERS)]
     origin = get_origin(annotation)
     if origin is Annotated:
         inner, *own = get_args(annotation)
@@ -165,12 +177,12 @@ def _unwrap(annotation: Any, marks: list[Any]) -> tuple[Any, list[Any]]:
     return annotation, outer
 
 
-def _type_schema(where: str, annotation: Any, *, defaults: bool) -> JsonObject:  # noqa: PLR0911 - one branch per type
+def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  # noqa: PLR0911 - one branch per type
     origin, arguments = get_origin(annotation), get_args(annotation)
     if origin is list:
-        return {"type": "array", "items": _value_schema(f"{where}[]", arguments[0], [], defaults=defaults)}
+        return {"type": "array", "items": _value_schema(f"{path}[]", arguments[0], [], defaults=defaults)}
     if origin is dict and arguments[1] is not Any:
-        values = _value_schema(f"{where}[]", arguments[1], [], defaults=defaults)
+        values = _value_schema(f"{path}[]", arguments[1], [], defaults=defaults)
         return {"type": "object", "additionalProperties": values}
     if annotation is bool:
         return {"type": "boolean"}
@@ -181,19 +193,19 @@ def _type_schema(where: str, annotation: Any, *, defaults: bool) -> JsonObject: 
     if annotation is datetime:
         return {"type": "string", "format": "date-time"}
     if annotation is timedelta:
-        # A bare number is the usual slip. As int-or-string it reaches the rule, which says what to write instead.
-        return {"x-kubernetes-int-or-string": True, "maxLength": 32} | _rules([DURATION_RULE])
+        # Users often forget the unit. With int-or-string, a bare number reaches the CEL rule, which explains the fix.
+        return {"x-kubernetes-int-or-string": True, "maxLength": 32} | _validations([DURATION_RULE])
     if isinstance(annotation, type) and issubclass(annotation, StrEnum):
         return {"type": "string", "enum": [entry.value for entry in annotation]}
     if isinstance(annotation, type) and issubclass(annotation, KubeModel):
         schema = object_schema(annotation, defaults=defaults)
         schema.pop("description")
         return schema
-    raise SchemaError(f"{where}: {annotation} has no structural schema: use a model, or mark it with ShapeOf")
+    raise SchemaError(f"{path}: {annotation} has no structural schema: use a model, or mark it with ShapeOf")
 
 
-def _rules(rules: list[Rule], before: list[JsonObject] | None = None) -> JsonObject:
-    written = list(before or [])
+def _validations(rules: list[CelRule], existing: list[JsonObject] | None = None) -> JsonObject:
+    validations = list(existing or [])
     for rule in rules:
         entry = {"rule": rule.rule, "message": rule.message}
         if rule.expression:
@@ -202,32 +214,32 @@ def _rules(rules: list[Rule], before: list[JsonObject] | None = None) -> JsonObj
             entry["fieldPath"] = rule.field_path
         if rule.reason:
             entry["reason"] = rule.reason
-        written.append(entry)
-    return {"x-kubernetes-validations": written} if written else {}
+        validations.append(entry)
+    return {"x-kubernetes-validations": validations} if validations else {}
 
 
-def _default(field: FieldInfo) -> JsonObject:
-    """The default as the API server fills it in; nothing where absent and default read the same."""
+def _default_keyword(field: FieldInfo) -> JsonObject:
+    """Return the `default` keyword for a field, or {} if the default is equivalent to omitting the field."""
     value = field.get_default(call_default_factory=True)
     if field.is_required() or value is None:
         return {}
-    if value in ("", 0, False, [], {}) and not any(isinstance(mark, Shown) for mark in field.metadata):
+    if value in ("", 0, False, [], {}) and not any(isinstance(marker, ExplicitDefault) for marker in field.metadata):
         return {}
-    return {"default": _json(value)}
+    return {"default": _to_json_value(value)}
 
 
-def _json(value: object) -> object:
+def _to_json_value(value: object) -> object:
     match value:
         case KubeModel():
-            # Defaults inside the object fill it, as they do for one that a person wrote in part.
-            filled = {
+            # Omit nested fields that have their own default. The API server fills those in.
+            defaulted = {
                 name
                 for name, field in type(value).model_fields.items()
                 if not field.is_required() and getattr(value, name) == field.get_default(call_default_factory=True)
             }
-            return value.model_dump(mode="json", by_alias=True, exclude_none=True, exclude=filled)
+            return value.model_dump(mode="json", by_alias=True, exclude_none=True, exclude=defaulted)
         case list():
-            return [_json(entry) for entry in value]
+            return [_to_json_value(entry) for entry in value]
         case timedelta():
             return format_duration(value)
         case StrEnum():

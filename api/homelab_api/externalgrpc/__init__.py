@@ -1,1 +1,1 @@
-"""Generated from proto/ by hack/generate_proto.py; never edited by hand."""
+"""Generated from proto/ by hack/generate_proto.py. Do not edit the generated files."""

@@ -1,1 +1,1 @@
-"""5spot.finos.org: machines that serve by the clock."""
+"""The 5spot.finos.org API group, compatible with https://github.com/finos/5-spot."""

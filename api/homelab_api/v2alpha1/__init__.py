@@ -1,22 +1,10 @@
-"""infra.homecluster.dev/v2alpha1: pools (Group), slots (Node), requests (NodeClaim) and vetoes (NodeReclaim)."""
+"""infra.homecluster.dev/v2alpha1: the kinds Group (pool), Node (slot), NodeClaim and NodeReclaim.
 
-from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate
-from homelab_api.v2alpha1.node import (
-    Circuit,
-    LastClaim,
-    Node,
-    Pricing,
-    SlotSpec,
-    SlotStatus,
-    SlotTransition,
-    Watts,
-)
-from homelab_api.v2alpha1.nodeclaim import LONGEST_DRAIN, NodeClaim, NodeClaimSpec, NodeClaimStatus, SlotRef
-from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
-from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
-from homelab_api.v2alpha1.power import SlotPower
-from homelab_api.v2alpha1.vocabulary import (
-    STREAK_REASONS,
+Start with `node` and `nodeclaim`. The terms are defined in docs/glossary.md.
+"""
+
+from homelab_api.v2alpha1.enums import (
+    STARTUP_FAILURE_REASONS,
     Call,
     ClaimCondition,
     ClaimPhase,
@@ -30,10 +18,25 @@ from homelab_api.v2alpha1.vocabulary import (
     SlotCondition,
     SlotPhase,
 )
+from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate
+from homelab_api.v2alpha1.node import (
+    Circuit,
+    LastClaim,
+    Node,
+    Pricing,
+    SlotSpec,
+    SlotStatus,
+    SlotTransition,
+    Watts,
+)
+from homelab_api.v2alpha1.nodeclaim import MAX_DRAIN_TIMEOUT, NodeClaim, NodeClaimSpec, NodeClaimStatus, SlotRef
+from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
+from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
+from homelab_api.v2alpha1.power import SlotPower
 
 __all__ = [
-    "LONGEST_DRAIN",
-    "STREAK_REASONS",
+    "MAX_DRAIN_TIMEOUT",
+    "STARTUP_FAILURE_REASONS",
     "Call",
     "Circuit",
     "ClaimCondition",

@@ -1,4 +1,7 @@
-"""Energy: what a pool pays for it, the record of a slot, and what a claim used. Reports; nothing decides by them."""
+"""Energy accounting types: the tariff of a pool and the energy use of slots and claims.
+
+These values are only reported and never affect power operations. See docs/design/energy.md.
+"""
 
 from __future__ import annotations
 
@@ -10,166 +13,171 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, NamedTuple, T
 from pydantic import Field, PlainSerializer, PlainValidator
 
 from homelab_api.meta import KubeModel, Time
-from homelab_api.schema import Bounds, Currency, ListKind, Rate, Rule, ZoneName
+from homelab_api.schema import Bounds, CelRule, Currency, ListType, Rate, ZoneName
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
-DAYS_KEPT: Final = 31
-ABSENCES_KEPT: Final = 32
+MAX_ENERGY_DAYS: Final = 31
+MAX_MANAGER_OUTAGES: Final = 32
 
 Count: TypeAlias = Annotated[int, Bounds(minimum=0)]
 
 
 class EnergySource(StrEnum):
-    """Where a figure comes from."""
+    """How an energy value was obtained."""
 
     MEASURED = "measured"
-    """A meter's own total."""
+    """Read from a meter's total."""
     DECLARED = "declared"
-    """Time, multiplied by the slot's `watts`."""
+    """Estimated from the elapsed time and the slot's `watts`."""
     MIXED = "mixed"
-    """A sum of both."""
+    """The sum of measured and estimated values."""
 
 
-class Draw(StrEnum):
-    """What a stretch of time counts as."""
+class EnergyState(StrEnum):
+    """The state of a machine for energy accounting."""
 
     ON = "on"
-    """From the release of the startup Job, or the first sight of the running machine, until it is off."""
+    """From when the startup Job is unsuspended, or the machine is first seen running, until it is off."""
     OFF = "off"
-    """The only time in which anything is saved."""
+    """The machine is off. Only this state counts towards energy savings."""
     UNKNOWN = "unknown"
-    """Its owner has the machine, or its shutdown was never proven."""
+    """The machine is reclaimed, or its shutdown was never confirmed."""
 
 
 class Tariff(KubeModel):
-    """What electricity costs, and when a day begins."""
+    """The electricity price and the time zone for daily totals."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
             "has(self.pricePerKWh) == has(self.currency)",
             'pricePerKWh and currency go together: give both, like "0.32" and EUR, or neither',
         ),
     )
 
     price_per_kwh: Rate | None = Field(default=None, alias="pricePerKWh")
-    """Price of a kilowatt-hour. Without it no cost is shown."""
+    """Price per kilowatt-hour. If omitted, no cost is shown."""
     currency: Currency | None = None
-    """The price's currency, like `EUR`. Nothing is converted."""
+    """Currency of the price, for example `EUR`. Amounts are never converted."""
     time_zone: ZoneName = "UTC"
-    """The time zone whose midnight begins a day, like `Europe/Berlin`."""
+    """Time zone for daily totals, for example `Europe/Berlin`."""
 
 
-class Absence(KubeModel):
-    """A time in which no manager led."""
+class ManagerOutage(KubeModel):
+    """A period in which no manager was the leader."""
 
     start: Time = Field(alias="from")
-    """When the last leader was last heard of."""
+    """When the previous leader was last seen."""
     until: Time
-    """When the next one began."""
+    """When the next leader started."""
 
 
 class ClaimEnergy(KubeModel):
-    """What a machine used for one claim."""
+    """The energy that a machine used for one claim."""
 
     on_seconds: Count = 0
-    """How long the machine was on for it."""
+    """How long the machine was on for the claim."""
     joules: Count | None = None
-    """Its energy; absent with neither a meter nor `watts.idle`."""
+    """Energy used. Absent if the slot has neither a meter nor `watts.idle`."""
     source: EnergySource | None = None
-    """Where `joules` comes from."""
+    """How `joules` was obtained."""
 
 
-class OpenStretch(KubeModel):
-    """The time since the last change, which is in no day yet."""
+class OpenInterval(KubeModel):
+    """The interval since the last state change. It is not yet included in the daily totals."""
 
     start: Time = Field(alias="from")
-    """When it began."""
-    state: Draw
-    """What it counts as."""
+    """Start of the interval."""
+    state: EnergyState
+    """State of the machine in the interval."""
     watts: Count | None = None
-    """What the slot declared for this state; absent if it declared nothing."""
+    """Estimated power in this state, from the slot's `watts`. Absent if that is not set."""
     saved_watts: Count | None = None
-    """How much less that is than `watts.idle`."""
+    """Power saved compared with `watts.idle`."""
     source: EnergySource | None = None
-    """How it will be counted when it ends; absent during a boot, until the startup Job has told."""
+    """How the interval will be accounted. Absent during startup until the Job has reported."""
     meter_joules: Count | None = None
-    """The meter's total, as the startup Job read it."""
+    """Meter total read by the startup Job."""
     price_per_kwh: Rate | None = Field(default=None, alias="pricePerKWh")
-    """The pool's price when it began, for the counter of cost."""
+    """The pool's price at the start of the interval, for the cost counter."""
 
 
-class Session(KubeModel):
-    """A time for which the machine was on."""
+class PowerSession(KubeModel):
+    """A finished period in which the machine was on."""
 
     start: Time = Field(alias="from")
-    """When it went on."""
+    """Start of the period."""
     until: Time
-    """When that ended."""
+    """End of the period."""
     watts: Count | None = None
-    """What the slot declared for it."""
+    """Estimated power, from the slot's `watts`."""
     measured_joules: Count | None = None
-    """The difference of the meter's totals; absent unless both were read."""
+    """Difference between the meter totals at the start and end. Absent unless both were read."""
 
 
 class EnergyCounters(KubeModel):
-    """What the metrics count, without the open stretch. Each manager begins them anew."""
+    """The counters behind the energy metrics, excluding the open interval. Each new manager resets them."""
 
     since: Time
-    """When that manager began."""
+    """When the current manager started counting."""
     on_seconds: Count = 0
-    """Time on."""
+    """Time that the machine was on."""
     measured_joules: Count = 0
-    """Energy by a meter."""
+    """Energy measured by a meter."""
     declared_joules: Count = 0
-    """Energy by declared watts."""
+    """Energy estimated from `watts`."""
     saved_joules: Count = 0
     """Energy saved."""
     cost_micros: Count = 0
-    """Cost, in millionths of the currency."""
+    """Cost in millionths of the currency unit."""
 
 
 class EnergyDay(KubeModel):
-    """One day of the pool's time zone. A number that is absent is 0."""
+    """Totals for one day in the pool's time zone. An absent number means 0."""
 
     date: Annotated[str, Bounds(min_length=10, max_length=10)]
-    """The day, like `2026-03-29`."""
+    """The date, for example `2026-03-29`."""
     on_seconds: Count
     """How long the machine was on."""
     joules: Count
-    """Its energy, on and off."""
+    """Energy used, both while on and while off."""
     measured: bool
-    """Whether all of `joules` comes from a meter."""
+    """Whether all of `joules` was measured by a meter."""
     measured_joules: Count | None = None
-    """How much of `joules` comes from a meter."""
+    """The part of `joules` that was measured by a meter."""
     saved_joules: Count | None = None
-    """What it would have used more, had it idled instead of being off."""
+    """Energy saved by being off instead of idle."""
     unknown_seconds: Count | None = None
-    """How long nobody knew whether it was on."""
+    """How long the power state was unknown."""
     unrated_seconds: Count | None = None
-    """The part of `onSeconds` with neither a meter nor `watts.idle`: its energy is not in `joules`."""
+    """The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`."""
 
 
 class EnergyRecord(KubeModel):
-    """What a machine used. It changes only with the slot's phase or power: a reader adds the open stretch."""
+    """The energy history of a machine.
+
+    It is only updated when the slot's phase or power state changes, so readers must add the open interval.
+    """
 
     since: Time
-    """When the record began."""
-    open: OpenStretch
-    """The time since the last change, which is in no day yet."""
-    days: Annotated[list[EnergyDay], ListKind("atomic"), Bounds(max_items=DAYS_KEPT)] = Field(default_factory=list)
+    """Start of the record."""
+    open: OpenInterval
+    """The interval since the last state change. It is not yet included in `days`."""
+    days: Annotated[list[EnergyDay], ListType("atomic"), Bounds(max_items=MAX_ENERGY_DAYS)] = Field(
+        default_factory=list
+    )
     """The last 31 days, oldest first."""
     total_joules: Count = 0
-    """Energy since the record began, without the open stretch. It never falls."""
-    last_session: Session | None = None
-    """The last time on that is over; a claim's energy is taken from it."""
+    """Energy since the start of the record, excluding the open interval. It never decreases."""
+    last_session: PowerSession | None = None
+    """The last finished period in which the machine was on. Used to compute a claim's energy."""
     counters: EnergyCounters | None = None
-    """What the metrics count, without the open stretch. Each manager begins them anew."""
+    """Counters for the metrics, excluding the open interval. Each new manager resets them."""
 
 
-class Tally(NamedTuple):
-    """The numbers of an `EnergyDay`, for any length of time."""
+class EnergyTotals(NamedTuple):
+    """The totals of an `EnergyDay`, for a period of any length."""
 
     on_seconds: int = 0
     joules: int = 0
@@ -178,10 +186,10 @@ class Tally(NamedTuple):
     unknown_seconds: int = 0
     unrated_seconds: int = 0
 
-    def day(self, date: str) -> EnergyDay:
-        """As it is written for that day."""
-        said = {name: value for name, value in self._asdict().items() if value or name in {"on_seconds", "joules"}}
-        return EnergyDay(date=date, measured=0 < self.joules == self.measured_joules, **said)
+    def to_energy_day(self, date: str) -> EnergyDay:
+        """Return these totals as the `EnergyDay` for a date, omitting optional values that are 0."""
+        values = {name: value for name, value in self._asdict().items() if value or name in {"on_seconds", "joules"}}
+        return EnergyDay(date=date, measured=0 < self.joules == self.measured_joules, **values)
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,13 +204,13 @@ class PackedEnergy:
     _days: str
 
     @classmethod
-    def of(cls, record: EnergyRecord) -> PackedEnergy:
+    def pack(cls, record: EnergyRecord) -> PackedEnergy:
         """Pack a record."""
-        days = {day.date: [getattr(day, name) or 0 for name in Tally._fields] for day in record.days}
+        days = {day.date: [getattr(day, name) or 0 for name in EnergyTotals._fields] for day in record.days}
         return cls(record.model_copy(update={"days": []}), json.dumps(days))
 
-    def head(self) -> EnergyRecord:
-        """Return the record without its days."""
+    def without_days(self) -> EnergyRecord:
+        """Return the record without its daily totals."""
         return self._head
 
     def days(self) -> dict[str, list[int]]:
@@ -212,7 +220,7 @@ class PackedEnergy:
 
     def to_json(self) -> JsonObject:
         """Return the complete record as JSON values."""
-        days = [Tally(*numbers).day(date).to_json() for date, numbers in self.days().items()]
+        days = [EnergyTotals(*numbers).to_energy_day(date).to_json() for date, numbers in self.days().items()]
         return {**self._head.to_json(), "days": days}
 
 
@@ -221,7 +229,7 @@ def _read_energy(value: object) -> PackedEnergy | None:
     if value is None or isinstance(value, PackedEnergy):
         return value
     try:
-        return PackedEnergy.of(EnergyRecord.model_validate(value))
+        return PackedEnergy.pack(EnergyRecord.model_validate(value))
     except ValueError:
         return None
 

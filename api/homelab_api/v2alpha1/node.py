@@ -1,4 +1,7 @@
-"""Node: a *slot*, the configuration of one machine. It has no field for an intent: claims decide."""
+"""Node: a slot, which describes one physical machine.
+
+A slot has no field for the desired power state. The machine stays on while an active NodeClaim exists for the slot.
+"""
 
 from __future__ import annotations
 
@@ -9,224 +12,224 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, DnsLabel, DnsSubdomain, Labels, ListKind, Quantities, Rate, Rule, ShapeOf
+from homelab_api.schema import Bounds, CelRule, DnsLabel, DnsSubdomain, Labels, ListType, Quantities, Rate, SchemaFrom
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
+from homelab_api.v2alpha1.enums import Call, ClaimPhase, PowerState, Reason, SlotPhase
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MinimalPodSpec
-from homelab_api.v2alpha1.power import BOTH, DEFAULT_TIMEOUT, DRIVER_JOB_KEPT, Sleep, SlotPower
-from homelab_api.v2alpha1.vocabulary import Call, ClaimPhase, PowerState, Reason, SlotPhase
+from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, DRIVER_JOB_TTL, TWO_WAY_DRIVERS, Sleep, SlotPower
 
 Name = Annotated[str, Bounds(max_length=253)]
 
 
 class Pricing(KubeModel):
-    """Cost of a machine (per hour) and of a pod (per hour), as decimal strings."""
+    """Hourly cost of a machine and of a pod, as decimal strings."""
 
     hourly_rate: Rate = "0"
-    """What an hour of the machine costs; the cheapest free machine is switched on first."""
+    """Hourly cost of the machine. The cheapest free machine is powered on first."""
     pod_rate: Rate = "0"
-    """What an hour of a pod on it costs."""
+    """Hourly cost of a pod on the machine."""
 
 
 class Watts(KubeModel):
-    """Electrical power of the machine, idle and under full load."""
+    """Estimated power consumption of the machine."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
             "!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max",
             "watts.idle is greater than watts.max: exchange them",
         ),
     )
 
     idle: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
-    """Watts while nothing runs."""
+    """Watts when idle."""
     max: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
     """Watts under full load."""
     standby: Annotated[int, Bounds(minimum=0, maximum=100000)] = 0
-    """Watts while it is off."""
+    """Watts when powered off."""
 
 
-def _one_way(side: str, word: str) -> Rule:
-    """The machine is switched that way by a driver or by a pod spec, and not by both."""
-    drivers = " || ".join(f"has(self.power.{name})" for name in (side, *BOTH))
-    return Rule(
-        f"has(self.{side}PodSpec) != (has(self.power) && ({drivers}))",
-        f"exactly one thing switches the machine {word}: a driver in power, or {side}PodSpec",
-        field_path=f".{side}PodSpec",
+def _one_method_rule(operation: str, state: str) -> CelRule:
+    """Return a rule that requires either a driver or a pod spec for `operation` (startup or shutdown), not both."""
+    drivers = " || ".join(f"has(self.power.{name})" for name in (operation, *TWO_WAY_DRIVERS))
+    return CelRule(
+        f"has(self.{operation}PodSpec) != (has(self.power) && ({drivers}))",
+        f"exactly one thing switches the machine {state}: a driver in power, or {operation}PodSpec",
+        field_path=f".{operation}PodSpec",
     )
 
 
 class Circuit(KubeModel):
-    """What the machine hangs on: a breaker, an uninterruptible supply, a socket strip."""
+    """The electrical circuit of a machine, for example a breaker, UPS or power strip."""
 
     name: DnsLabel
-    """Its name; slots of any pool that give the same one hang on it together."""
+    """Name of the circuit. Slots with the same name share it, even across pools."""
     max_booting: Annotated[int, Bounds(minimum=1, maximum=1000)] = 1
-    """How many of its machines may boot at once. Where its slots say different numbers, the smallest counts."""
+    """Maximum number of machines on the circuit that boot at once. If slots differ, the smallest value applies."""
 
 
 class SlotSpec(Spec):
-    """Written by people and Git only."""
+    """Desired state of a slot. The operator never writes it."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (_one_way("startup", "on"), _one_way("shutdown", "off"))
+    rules: ClassVar[tuple[CelRule, ...]] = (_one_method_rule("startup", "on"), _one_method_rule("shutdown", "off"))
 
     kubernetes_node_name: DnsSubdomain
-    """Name that the machine's kubelet registers with. It cannot change while a claim is live."""
+    """Node name that the machine's kubelet registers. It cannot change while a claim is active."""
     power: SlotPower | None = None
-    """What switches the machine, by a driver: nobody has to write a script."""
+    """Built-in power drivers that power the machine on and off without a script."""
     startup_pod_spec: MinimalPodSpec | None = None
-    """What switches the machine on, by a script of one's own."""
+    """Custom pod that powers the machine on."""
     shutdown_pod_spec: MinimalPodSpec | None = None
-    """What switches the machine off, by a script of one's own."""
+    """Custom pod that powers the machine off."""
     reclaim_pod_spec: MinimalPodSpec | None = None
-    """What makes the machine leave the cluster and keep running, when its owner takes it back."""
+    """Custom pod that makes a reclaimed machine leave the cluster without powering it off."""
     pricing: Pricing | None = None
-    """What the machine costs."""
+    """Cost of the machine."""
     watts: Watts | None = None
-    """What the machine draws, for the energy report."""
+    """Estimated power consumption, for the energy report."""
     circuit: Circuit | None = None
-    """The electrical circuit of the machine, to have few machines draw their starting current at once."""
+    """Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current."""
     capacity: Quantities = Field(default_factory=dict)
-    """Resources of this machine, where they differ from the pool's template."""
+    """Resources of this machine, if they differ from the pool's template."""
     node_labels: Labels = Field(default_factory=dict)
-    """Labels put on this machine's node, besides the pool's."""
+    """Labels added to this machine's node, in addition to the pool's."""
     node_taints: Taints = Field(default_factory=list)
-    """Taints put on this machine's node, besides the pool's."""
+    """Taints added to this machine's node, in addition to the pool's."""
     taints_to_remove: Taints = Field(default_factory=list)
-    """Taints taken off the node when it is ready."""
+    """Taints removed from the node when it is ready."""
     kill_if_commands: Annotated[
-        list[Annotated[str, Bounds(min_length=1, max_length=256)]], ListKind("set"), Bounds(max_items=64)
+        list[Annotated[str, Bounds(min_length=1, max_length=256)]], ListType("set"), Bounds(max_items=64)
     ] = Field(default_factory=list)
-    """When a process of the machine's owner matches one of these, the machine is given back at once (opt-in)."""
+    """Process patterns (opt-in). The machine is reclaimed immediately when a process of its owner matches one."""
     paused: bool = False
-    """No new claims are offered for this slot; what runs goes on."""
+    """Stop offering this slot for new claims. Existing claims are not affected."""
     allow_control_plane: bool = False
-    """The machine may be switched off though it has a control-plane role or hosts the only manager."""
+    """Allow powering off the machine even if it has a control plane role or runs the only manager."""
 
     @property
     def startup_timeout(self) -> int:
-        """Seconds that the startup Job may take, whatever switches the machine."""
+        """Timeout of the startup Job in seconds, from the pod spec or the driver."""
         if self.startup_pod_spec is not None:
             return self.startup_pod_spec.timeout_seconds
-        return self.power.timeout_of(self.power.startup) if self.power is not None else DEFAULT_TIMEOUT
+        return self.power.timeout_for(self.power.startup) if self.power is not None else DEFAULT_TIMEOUT
 
     @property
-    def may_meter(self) -> bool:
-        """Whether the machine is switched on by a device that may keep a total of its energy."""
+    def may_have_meter(self) -> bool:
+        """Whether the machine is powered on by a smart plug, which may have an energy meter."""
         return self.power is not None and self.power.startup is not None and self.power.startup.plug is not None
 
     @property
-    def startup_kept(self) -> int:
-        """Seconds for which the startup Job is kept when it has ended."""
-        return self.startup_pod_spec.ttl_seconds_after_finished if self.startup_pod_spec else DRIVER_JOB_KEPT
+    def startup_job_ttl(self) -> int:
+        """Seconds for which the finished startup Job is kept."""
+        return self.startup_pod_spec.ttl_seconds_after_finished if self.startup_pod_spec else DRIVER_JOB_TTL
 
     @property
     def shutdown_timeout(self) -> int:
-        """Seconds that the shutdown Job may take, whatever switches the machine."""
+        """Timeout of the shutdown Job in seconds, from the pod spec or the driver."""
         if self.shutdown_pod_spec is not None:
             return self.shutdown_pod_spec.timeout_seconds
-        return self.power.timeout_of(self.power.shutdown) if self.power is not None else DEFAULT_TIMEOUT
+        return self.power.timeout_for(self.power.shutdown) if self.power is not None else DEFAULT_TIMEOUT
 
     @property
-    def too_new(self) -> str:
-        """What this version cannot carry out, which only a newer schema lets in; "" if there is no such thing."""
-        if self.unread:
-            return super().too_new
+    def unsupported_reason(self) -> str:
+        """A message naming the setting or driver that needs a newer version of the operator, or "" if there is none."""
+        if self.unreadable_field:
+            return super().unsupported_reason
         power = self.power
-        if self.startup_pod_spec is None and not (power and power.drives(power.startup)):
+        if self.startup_pod_spec is None and not (power and power.has_known_driver(power.startup)):
             return "spec.power: this version does not know what switches the machine on"
-        if self.shutdown_pod_spec is None and not (power and power.drives(power.shutdown)):
+        if self.shutdown_pod_spec is None and not (power and power.has_known_driver(power.shutdown)):
             return "spec.power: this version does not know what switches the machine off"
         return ""
 
 
 class LastClaim(KubeModel):
-    """Digest of the claim that ended last: what survives the claim's collection."""
+    """Summary of the slot's most recently finished claim. It remains after the claim is garbage collected."""
 
     name: Name
     """Name of the claim."""
     uid: Annotated[str, Bounds(max_length=64)] = ""
-    """Identity of the claim."""
+    """UID of the claim."""
     phase: ClaimPhase
-    """How it ended."""
+    """Final phase of the claim."""
     attempt: int = 0
-    """Which consecutive attempt it was."""
+    """Number of this consecutive startup attempt."""
     call: Call | None = None
-    """Who had asked for the machine."""
+    """Source of the claim."""
     group: Name = ""
-    """The pool that it was asked for."""
+    """Pool that the claim was created for."""
     reason: Reason | None = None
-    """Why it ended."""
+    """Why the claim ended."""
     requested_at: Time | None = None
-    """When it was asked for."""
+    """When the machine was requested."""
     deadline_at: Time | None = None
-    """When its boot had to be done, if that never happened."""
+    """Startup deadline, if the machine never became ready."""
     finished_at: Time | None = None
-    """When it ended."""
+    """When the claim ended."""
     withdrawn_at: Time | None = None
-    """When somebody withdrew it; absent if it ended without that."""
+    """When the claim was deleted. Absent if it ended without being deleted."""
     reached_ready: bool = False
-    """Whether its machine ever took work."""
+    """Whether the machine became ready."""
     streak_at: Time | None = None
-    """When the present streak of failed boots last grew."""
+    """When the count of consecutive failed startups last increased."""
     energy: ClaimEnergy | None = None
-    """What the machine used for it."""
+    """Energy used for the claim."""
 
 
 class SlotTransition(KubeModel):
-    """One row of the display ring."""
+    """A phase change in the slot's recent history."""
 
     at: Time
-    """When it was written."""
+    """When the change was recorded."""
     from_phase: SlotPhase | None = Field(default=None, alias="from")
-    """The phase before; absent for a slot's first."""
+    """Previous phase. Absent for the slot's first phase."""
     to: SlotPhase
-    """The phase from then on."""
+    """New phase."""
     claim: Name = ""
-    """The claim that owned the slot."""
+    """The owning claim at that time."""
     reason: Annotated[str, Bounds(max_length=256)] = ""
-    """Why, in a word."""
+    """Reason for the change."""
 
 
 class SlotStatus(KubeModel):
-    """Reports. No code reads them to choose an operation; the few readers of lastClaim are listed in a test."""
+    """Observed state of a slot. It is never used to choose an operation. A test lists the readers of `lastClaim`."""
 
     power_state: PowerState | None = None
-    """Observed power: on iff the node's Ready condition is True. The condition Observed says what is known."""
+    """`on` if the node's Ready condition is True, otherwise `off`. The Observed condition has details."""
     phase: SlotPhase | None = None
-    """What the slot reports; computed from claim, power and usability, and input to nothing."""
+    """Phase of the slot, derived from its claim, power state and usability. Informational only."""
     claim: Name = ""
-    """The live claim that owns the slot, empty without one; shown by `kubectl get`, written with the phase."""
+    """Name of the active claim that owns the slot, or empty. Updated together with the phase."""
     last_claim: LastClaim | None = None
-    """Digest of the claim that ended last."""
+    """Summary of the most recently finished claim."""
     last_transition_time: Time | None = None
     """When the phase last changed."""
     previous_phase: SlotPhase | None = None
-    """The phase before this one."""
-    recent_transitions: Annotated[list[SlotTransition], ListKind("atomic"), Bounds(max_items=512)] = Field(
+    """The previous phase."""
+    recent_transitions: Annotated[list[SlotTransition], ListType("atomic"), Bounds(max_items=512)] = Field(
         default_factory=list
     )
-    """The last changes of the phase, in the order they were written; at most 32 of the last 24 hours."""
-    recent_activations: Annotated[list[Time], ListKind("atomic"), Bounds(max_items=4096)] = Field(default_factory=list)
-    """When the machine booted, in the last 24 hours; at most 512."""
+    """Up to 32 phase changes of the last 24 hours, oldest first."""
+    recent_activations: Annotated[list[Time], ListType("atomic"), Bounds(max_items=4096)] = Field(default_factory=list)
+    """Times of up to 512 boots in the last 24 hours."""
     activations_total: int = 0
-    """How often the machine was booted since the slot exists."""
+    """Number of boots since the slot was created."""
     activations_last24_h: int = Field(default=0, alias="activationsLast24H")
-    """How often it was booted in the last 24 hours: the length of `recentActivations`."""
-    energy: Annotated[SlotEnergy, ShapeOf(EnergyRecord)] = None
-    """What the machine used. It changes only with phase or power: `homelab-autoscaler energy` adds the time since."""
+    """Number of boots in the last 24 hours, which is the length of `recentActivations`."""
+    energy: Annotated[SlotEnergy, SchemaFrom(EnergyRecord)] = None
+    """Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the time since then."""
     conditions: Conditions = Field(default_factory=list)
-    """Conditions of the slot; see docs/reasons."""
+    """Conditions of the slot. See docs/reasons."""
     observed_generation: int | None = None
-    """The generation of the spec that the report is about."""
+    """Generation of the spec that this status describes."""
 
 
 class Node(TolerantObject):
-    """A slot: the configuration of one machine. What the machine's kubelet registers is the core `Node`."""
+    """A slot: the configuration of one physical machine. Not the core `Node` that its kubelet registers."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "Node", "nodes")
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
             "self.metadata.name.size() <= 40",
             "metadata.name is longer than 40 characters: claims and Jobs are named after a slot, choose a shorter one",
             "'metadata.name \"' + self.metadata.name + '\" is longer than 40 characters: claims and Jobs are named "
@@ -235,17 +238,17 @@ class Node(TolerantObject):
     )
 
     spec: SlotSpec
-    """The machine and how it is switched."""
+    """The machine and how to power it on and off."""
     status: SlotStatus = Field(default_factory=SlotStatus)
-    """What the cluster observes of the machine."""
+    """Observed state of the machine."""
 
     @property
     def group(self) -> str:
-        """The pool: the label at the time of reading, "" if none."""
+        """Name of the slot's pool, from its group label, or "" if the label is not set."""
         return self.metadata.labels.get(names.LABEL_GROUP, "")
 
     def keeps_node(self, group: Group | None) -> bool:
-        """Whether the machine's node object stays while the machine is off: pool or slot say so."""
+        """Return whether the slot or its pool keeps the core Node object while the machine is off."""
         power = self.spec.power
         if power is not None and power.sleep is Sleep.KEEP_NODE:
             return True

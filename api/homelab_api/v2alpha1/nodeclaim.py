@@ -1,4 +1,4 @@
-"""NodeClaim: one request for one machine. While it is live, its machine is wanted."""
+"""NodeClaim: a request for one machine to be on. See docs/design/claims.md."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Condition, Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import POSITIVE_DURATION, Bounds, GroupName, Rule, at_most, immutable
+from homelab_api.schema import POSITIVE_DURATION, Bounds, CelRule, GroupName, immutable, max_duration
 from homelab_api.v2alpha1.energy import ClaimEnergy
-from homelab_api.v2alpha1.vocabulary import Call, ClaimPhase, Reason
+from homelab_api.v2alpha1.enums import Call, ClaimPhase, Reason
 
 
 class SlotRef(KubeModel):
-    """The slot's name, in the same namespace."""
+    """A reference to a slot in the same namespace."""
 
     name: Annotated[
         str,
         Bounds(min_length=1, max_length=253),
-        Rule(
+        CelRule(
             "self.size() <= 40 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",
             "not a name of a slot: at most 40 lower-case letters, digits, dashes and dots",
             "'\"' + self + '\" is not a name of a slot: at most 40 lower-case letters, digits, dashes and dots'",
@@ -30,20 +30,21 @@ class SlotRef(KubeModel):
     """Name of a `nodes.infra.homecluster.dev` object."""
 
 
-_NEW_CLAIM: Final = "delete this claim and make a new one"
+_RECREATE_HINT: Final = "delete this claim and make a new one"
 
-LONGEST_DRAIN: Final = timedelta(hours=24)
-"""The most that a claim's `drainTimeout` may be; its rule says the same."""
+MAX_DRAIN_TIMEOUT: Final = timedelta(hours=24)
+"""Maximum `drainTimeout` of a claim. Keep it in sync with the validation rule on that field."""
 
 
 class NodeClaimSpec(Spec):
-    """slotRef, call and group are immutable; deadlineAt is cleared by us when the machine is ready."""
+    """The request. `slotRef`, `call` and `group` are immutable. The operator clears `deadlineAt` once ready."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
             "!has(self.expiresAt) || self.call == 'Manual'",
             "spec.expiresAt is for claims by hand (call Manual): whoever made this one ends it, leave expiresAt out",
-            # Without the instant: a real server knows no bound for a time as text, and refuses the definition.
+            # The message omits the time. The API server cannot bound the length of a timestamp converted to a string
+            # and would reject the CRD.
             "'spec.expiresAt is on a claim of call \"' + self.call + '\", which "
             'whoever made it ends: leave it out, it is for call "Manual"\'',
             field_path=".expiresAt",
@@ -51,28 +52,31 @@ class NodeClaimSpec(Spec):
         ),
     )
 
-    slot_ref: Annotated[SlotRef, immutable("spec.slotRef", _NEW_CLAIM)]
-    """The slot whose machine is wanted. Immutable."""
-    call: Annotated[Call, immutable("spec.call", _NEW_CLAIM)]
-    """Who asks. Immutable; by hand it is Manual."""
-    group: Annotated[GroupName, immutable("spec.group", _NEW_CLAIM)]
-    """The pool that it is asked for: a record, the slot's own label decides. Immutable."""
+    slot_ref: Annotated[SlotRef, immutable("spec.slotRef", _RECREATE_HINT)]
+    """The requested slot. Immutable."""
+    call: Annotated[Call, immutable("spec.call", _RECREATE_HINT)]
+    """Source of the claim. Use `Manual` when you create a claim yourself. Immutable."""
+    group: Annotated[GroupName, immutable("spec.group", _RECREATE_HINT)]
+    """Pool that the claim is created for. Informational, because the slot's label decides the pool. Immutable."""
     requested_at: Time | None = None
-    """When it was asked for."""
+    """When the machine was requested."""
     deadline_at: Time | None = None
-    """When the boot must be done; absent = never, and a boot that never starts holds the slot for ever."""
+    """Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely."""
     expires_at: Time | None = None
-    """Until when the machine is wanted; absent = until somebody withdraws the claim. Only for claims by hand.
-    Then the claim ends as if it was withdrawn: its pods leave, and its machine goes off. It can be moved while the
-    claim lives; an instant that is over ends the claim at once."""
+    """When the claim expires. Only allowed on Manual claims. If omitted, the claim lasts until it is deleted.
+
+    On expiry the node is drained and the machine is powered off, as if the claim had been deleted. You can change the
+    time while the claim is active. A time in the past ends the claim immediately.
+    """
     max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION] = None
-    """The pool's number at the time of asking, so that a change of the pool rewrites no history."""
+    """The pool's `maxNodeProvisionTime` when the claim was created. Later changes to the pool do not affect it."""
     ttl_seconds_after_finished: Annotated[int, Bounds(minimum=120, maximum=31536000)] = 3600
-    """How long the claim is kept after its end; at least 120."""
-    drain_timeout: Annotated[Duration | None, at_most("24h")] = None
-    """How long pods may take to leave when this claim ends, in place of the pool's `drain.timeout`; at most 24h. With
-    `0s` neither pods nor volumes are waited for: the node is cordoned, and its machine goes off with what runs there.
-    It may be set while the node is drained; from then on the limit only gets shorter, and a longer one changes nothing.
+    """Seconds for which the finished claim is kept. At least 120."""
+    drain_timeout: Annotated[Duration | None, max_duration("24h")] = None
+    """Overrides the pool's `drain.timeout` when this claim ends. At most 24h.
+
+    With `0s`, the node is cordoned and the machine is powered off without waiting for pods or volumes. You can set this
+    field during a drain, but only to shorten the drain. A longer value is then ignored.
     """
 
 
@@ -80,90 +84,99 @@ Name = Annotated[str, Bounds(max_length=253)]
 
 
 class NodeClaimStatus(KubeModel):
-    """Written by the claim recorder alone."""
+    """Observed state of a claim. Only the claim recorder writes it."""
 
     phase: ClaimPhase | None = None
-    """How far the request is; absent reads as pending."""
+    """Phase of the claim. An empty phase means pending."""
     reason: Reason | None = None
-    """Why it is in this phase."""
+    """Why the claim is in this phase."""
     message: Annotated[str, Bounds(max_length=32768)] = ""
-    """Why, in words."""
+    """Human-readable details."""
     attempt: int = 0
-    """Which consecutive attempt this is; stamped once, on the first pass."""
+    """Number of this consecutive startup attempt. Set once, on the first reconcile."""
     node_name: Name = ""
-    """The Kubernetes node name that the boot was committed to."""
+    """Name of the Kubernetes node when the startup was committed."""
     inherited_debt: bool = False
-    """A claim that this one superseded may have switched the machine on."""
+    """This claim replaced another one that may have powered the machine on, and inherits its pending shutdown."""
     job_name: Name = ""
-    """The startup Job."""
+    """Name of the startup Job."""
     shutdown_attempts: Annotated[int, Bounds(minimum=0)] = 0
-    """Shutdown Jobs that did not switch the machine off; set to 0 by hand to try again at once."""
+    """Number of shutdown Jobs that failed to power off the machine. Set it to 0 to retry immediately."""
     last_shutdown_attempt_at: Time | None = None
-    """When the last of them was counted."""
+    """When the last failed shutdown was counted."""
     shutdown_job_name: Name = ""
-    """The last shutdown Job."""
+    """Name of the last shutdown Job."""
     started_at: Time | None = None
-    """When the boot was asked for."""
+    """When the startup began."""
     power_requested_at: Time | None = None
-    """When the startup Job was released: the machine is asked to start once per claim."""
+    """When the startup Job was unsuspended. Power-on is requested only once per claim."""
     ready_at: Time | None = None
     """When the machine became ready."""
     finished_at: Time | None = None
     """When the claim ended."""
     energy: ClaimEnergy | None = None
-    """What the machine used for it, written with its end; absent if it never had the machine."""
+    """Energy used for the claim. Set when the claim ends. Absent if the claim never had the machine."""
     conditions: Conditions = Field(default_factory=list)
-    """Conditions of the claim; see docs/reasons."""
+    """Conditions of the claim. See docs/reasons."""
     observed_generation: int | None = None
-    """The generation of the spec that the status is about."""
+    """Generation of the spec that this status describes."""
 
 
 class NodeClaim(TolerantObject):
-    """One request for one machine, from its creation to its end."""
+    """A request for one machine to be on. The machine stays on while the claim is active."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeClaim", "nodeclaims")
 
     spec: NodeClaimSpec
-    """What is asked for."""
+    """The requested machine and the limits of the request."""
     status: NodeClaimStatus = Field(default_factory=NodeClaimStatus)
-    """How far it is, and how it ended."""
+    """Progress and result of the request."""
 
     @classmethod
-    def _stand_in(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
-        """An unknown caller counts as a person, whose claim no program ends; an unknown phase as live until its end."""
-        unread: dict[str, object] = {}
+    def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
+        """Replace an unknown `call` or phase with a safe value.
+
+        An unknown call becomes Manual, so that no controller ends the claim. An unknown phase counts as active until
+        `finishedAt` is set.
+        """
+        replaced: dict[str, object] = {}
         if "call" in spec and spec["call"] not in tuple(Call):
-            unread["spec.call"], spec["call"] = spec["call"], Call.MANUAL
+            replaced["spec.call"], spec["call"] = spec["call"], Call.MANUAL
         if status.get("phase") not in (None, *ClaimPhase):
-            unread["status.phase"] = status["phase"]
+            replaced["status.phase"] = status["phase"]
             status["phase"] = ClaimPhase.FAILED if status.get("finishedAt") else ClaimPhase.READY
-        return unread
+        return replaced
 
     @property
     def slot_name(self) -> str:
-        """The slot that this claim names; the only way a claim belongs to a slot."""
+        """Name of the claim's slot. This field is the only link from a claim to a slot."""
         return self.spec.slot_ref.name
 
     @property
     def phase(self) -> ClaimPhase:
-        """The phase; empty reads as pending, so that a request is capacity from its creation on."""
+        """The phase, defaulting to pending so that a new claim counts as capacity immediately."""
         return self.status.phase or ClaimPhase.PENDING
 
     @property
-    def live(self) -> bool:
-        """Phase pending, booting or ready (marked or not)."""
-        return self.phase.live
+    def active(self) -> bool:
+        """Whether the phase is pending, booting or ready. A claim that is being deleted can still be active."""
+        return self.phase.active
 
     @property
     def wants_machine(self) -> bool:
-        """Live and not marked for deletion."""
-        return self.live and not self.marked
+        """Whether the claim is active and not being deleted."""
+        return self.active and not self.deleting
+
+    @property
+    def in_boot_window(self) -> bool:
+        """Whether the deadline and the attempt limit apply: pending or booting, and not being deleted."""
+        return self.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING} and not self.deleting
 
     @property
     def committed(self) -> bool:
-        """The machine finalizer is on: a power-on may have been asked for."""
+        """Whether the claim has the machine finalizer, which means that power-on may have been requested."""
         return names.FINALIZER_MACHINE in self.metadata.finalizers
 
-    def condition(self, kind: str) -> Condition | None:
-        """The condition of that type, if the claim has it."""
-        return next((entry for entry in self.status.conditions if entry.type == kind), None)
+    def condition(self, condition_type: str) -> Condition | None:
+        """Return the condition of the given type, or None."""
+        return next((entry for entry in self.status.conditions if entry.type == condition_type), None)

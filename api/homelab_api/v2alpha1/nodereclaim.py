@@ -1,4 +1,7 @@
-"""NodeReclaim: the machine is in its owner's hands. While one names a slot, nothing of ours powers it."""
+"""NodeReclaim: the owner has taken a machine out of the cluster.
+
+The operator does not power a machine on or off while a NodeReclaim exists for its slot. See docs/design/reclaim.md.
+"""
 
 from __future__ import annotations
 
@@ -9,47 +12,47 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, Rule, immutable
+from homelab_api.schema import Bounds, CelRule, immutable
+from homelab_api.v2alpha1.enums import ReclaimPhase, ReclaimSource
 from homelab_api.v2alpha1.nodeclaim import SlotRef
-from homelab_api.v2alpha1.vocabulary import ReclaimPhase, ReclaimSource
 
 
 class NodeReclaimSpec(Spec):
-    """Which slot, since when, and who asked."""
+    """The reclaimed slot and the request that caused the reclaim."""
 
     slot_ref: Annotated[SlotRef, immutable("spec.slotRef", "delete this NodeReclaim and make one named as the slot")]
-    """The slot whose machine is taken back. Immutable."""
+    """The slot whose machine is reclaimed. Immutable."""
     node_uid: Annotated[str, Bounds(max_length=64)] = ""
-    """uid of the node at the time of the request; with `requestedAt` the identity of the request."""
+    """UID of the node at the time of the request. Together with `requestedAt`, it identifies the request."""
     reason: Annotated[str, Bounds(max_length=1024)] = ""
-    """Why, in the words of whoever took it back."""
+    """Human-readable reason for the reclaim."""
     requested_at: Time | None = None
-    """The instant that the machine's agent stated; its clock may be wrong, so it is compared for equality only."""
+    """Request time reported by the agent. The machine's clock may be wrong, so it is only compared for equality."""
     source: ReclaimSource = ReclaimSource.MANUAL
-    """Agent, Manual or PowerButton."""
+    """What triggered the reclaim: Agent, Manual or PowerButton."""
     scheduled_machine: Annotated[str | None, Bounds(max_length=253)] = None
-    """The ScheduledMachine that the slot serves, if any."""
+    """Name of the slot's ScheduledMachine, if it has one."""
 
 
 class NodeReclaimStatus(KubeModel):
-    """How far the ejection got."""
+    """Progress of a reclaim."""
 
     phase: ReclaimPhase | None = None
-    """Ejecting, Held or Returning."""
+    """Phase of the reclaim: Ejecting, Held or Returning."""
     node_name: Annotated[str, Bounds(max_length=253)] = ""
-    """The machine's Kubernetes node."""
+    """Name of the machine's Kubernetes node."""
     conditions: Conditions = Field(default_factory=list)
-    """Conditions of the reclaim; see docs/reasons."""
+    """Conditions of the reclaim. See docs/reasons."""
     observed_generation: int | None = None
-    """The generation of the spec that the status is about."""
+    """Generation of the spec that this status describes."""
 
 
 class NodeReclaim(TolerantObject):
-    """The machine is in its owner's hands. Named exactly as its slot, so that there is at most one."""
+    """Takes a machine out of the cluster for its owner and leaves it on. Must have the same name as its slot."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeReclaim", "nodereclaims")
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(
             "self.metadata.name == self.spec.slotRef.name",
             "metadata.name must equal spec.slotRef.name: there is one NodeReclaim per slot",
             "'metadata.name \"' + self.metadata.name + '\" must equal spec.slotRef.name \"' + self.spec.slotRef.name "
@@ -58,11 +61,11 @@ class NodeReclaim(TolerantObject):
     )
 
     spec: NodeReclaimSpec
-    """Which machine, and why."""
+    """The reclaimed machine and the reason."""
     status: NodeReclaimStatus = Field(default_factory=NodeReclaimStatus)
-    """How far it is."""
+    """Progress of the reclaim."""
 
     @property
     def slot_name(self) -> str:
-        """The slot that is held."""
+        """Name of the reclaimed slot."""
         return self.spec.slot_ref.name

@@ -1,6 +1,7 @@
-"""SlotPower: how a machine is switched without a script of one's own. Source: power drivers, section 1.
+"""SlotPower: the `spec.power` field of a slot, which selects built-in power drivers.
 
-The settings of the drivers stay plain JSON here: the manager carries them from the slot to the Job that reads them.
+Driver settings stay plain JSON here, because the manager only copies them from the slot to the Job. Their models are in
+`homelab_api.drivers`. See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -12,62 +13,69 @@ from pydantic import Field
 from pydantic.alias_generators import to_snake
 
 from homelab_api.meta import JsonObject, KubeModel
-from homelab_api.schema import Bounds, Labels, ListKind, Rule, ShapeOf
+from homelab_api.schema import Bounds, CelRule, Labels, ListType, SchemaFrom
 from homelab_api.v2alpha1.pod import ContainerSpec, Toleration
 
-_DRIVERS: Final = "homelab_api.drivers"
+_DRIVERS_MODULE: Final = "homelab_api.drivers"
 DEFAULT_TIMEOUT: Final = 300
-"""Seconds that a driver's Job may take unless the slot says more; the same as a pod spec's."""
-DRIVER_JOB_KEPT: Final = 600
-"""Seconds for which a driver's Job is kept when it has ended; as a pod spec's default."""
+"""Default timeout of a driver's Job in seconds. A custom pod spec has the same default."""
+DRIVER_JOB_TTL: Final = 600
+"""Seconds for which a driver's finished Job is kept. A custom pod spec has the same default."""
 
-STARTERS: Final = ("wakeOnLan", "ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "snmp")
-"""Drivers that switch a machine on, by their field."""
-STOPPERS: Final = ("ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "talos", "snmp")
-"""Drivers that switch a machine off, by their field."""
-BOTH: Final = ("ipmi", "redfish", "proxmox")
-"""Drivers that may stand in `spec.power` itself, for both."""
-_CUTTERS: Final = ("plug", "mqtt", "snmp")
-
-
-def _driver(name: str) -> ShapeOf:
-    """The driver's fields; only the CRD generator imports their model."""
-    return ShapeOf(f"{_DRIVERS}:{name}")
+STARTUP_DRIVERS: Final = ("wakeOnLan", "ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "snmp")
+"""Field names of the drivers that can power a machine on."""
+SHUTDOWN_DRIVERS: Final = ("ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "talos", "snmp")
+"""Field names of the drivers that can power a machine off."""
+TWO_WAY_DRIVERS: Final = ("ipmi", "redfish", "proxmox")
+"""Field names of the drivers that can be set directly in `spec.power` to handle both directions."""
+_RELAY_DRIVERS: Final = ("plug", "mqtt", "snmp")
 
 
-def _as_above(name: str) -> ShapeOf:
-    """The driver's fields, which the schema describes at an earlier place: the text is not repeated."""
-    return ShapeOf(f"{_DRIVERS}:{name}", described=False)
+def _driver(name: str) -> SchemaFrom:
+    """Refer to a driver's model by name, so that only the CRD generator imports it."""
+    return SchemaFrom(f"{_DRIVERS_MODULE}:{name}")
 
 
-def _given(names: tuple[str, ...]) -> str:
+def _repeated_driver(name: str) -> SchemaFrom:
+    """Like `_driver`, but omit the field descriptions, which the CRD already has elsewhere."""
+    return SchemaFrom(f"{_DRIVERS_MODULE}:{name}", described=False)
+
+
+def _count_set(names: tuple[str, ...]) -> str:
+    """Return a CEL expression that counts how many of the fields are set."""
     return "[" + ", ".join(f"has(self.{name})" for name in names) + "].filter(one, one).size()"
 
 
-def _exactly_one(names: tuple[str, ...]) -> Rule:
-    return Rule(f"{_given(names)} == 1", f"name exactly one of {', '.join(names)}")
+def _exactly_one(names: tuple[str, ...]) -> CelRule:
+    return CelRule(f"{_count_set(names)} == 1", f"name exactly one of {', '.join(names)}")
 
 
-_HARD = "has(self.{0}) && has(self.{0}.hardAfterSeconds)"
+_HAS_HARD = "has(self.{0}) && has(self.{0}.hardAfterSeconds)"
 _TIMEOUT = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
 
 
-def _time_to_cut(names: tuple[str, ...]) -> Rule:
-    late = " || ".join(f"({_HARD.format(name)} && self.{name}.hardAfterSeconds + 60 > {_TIMEOUT})" for name in names)
-    return Rule(
-        f"!({late})",
+def _force_off_timeout_rule(names: tuple[str, ...]) -> CelRule:
+    """Return a rule that requires the Job to outlast `hardAfterSeconds` by at least 60 seconds."""
+    too_late = " || ".join(
+        f"({_HAS_HARD.format(name)} && self.{name}.hardAfterSeconds + 60 > {_TIMEOUT})" for name in names
+    )
+    return CelRule(
+        f"!({too_late})",
         "hardAfterSeconds leaves no time to cut the machine: timeoutSeconds must be at least 60 more",
         field_path=".timeoutSeconds",
     )
 
 
-def _meter(names: tuple[str, ...], *, alone: bool) -> tuple[Rule, ...]:
-    """What a relay that switches off has to say: as the only step it cuts a system that nobody asked to go."""
-    cuts = "has(self.{0}.cutRunning) && self.{0}.cutRunning"
-    if alone:
+def _relay_rules(names: tuple[str, ...], *, only_step: bool) -> tuple[CelRule, ...]:
+    """Return rules that prevent a relay from accidentally removing power from a running system.
+
+    A relay that is the only step needs `cutRunning`. In a sequence, it needs `idleBelowWatts` or `cutRunning`.
+    """
+    cut_running = "has(self.{0}.cutRunning) && self.{0}.cutRunning"
+    if only_step:
         return tuple(
-            Rule(
-                f"!has(self.{name}) || ({cuts.format(name)})",
+            CelRule(
+                f"!has(self.{name}) || ({cut_running.format(name)})",
                 f"{name} alone cuts the machine while it runs: put it last in a sequence after ssh, or say "
                 "cutRunning: true",
                 field_path=f".{name}",
@@ -75,8 +83,8 @@ def _meter(names: tuple[str, ...], *, alone: bool) -> tuple[Rule, ...]:
             for name in names
         )
     return tuple(
-        Rule(
-            f"!has(self.{name}) || has(self.{name}.idleBelowWatts) || ({cuts.format(name)})",
+        CelRule(
+            f"!has(self.{name}) || has(self.{name}.idleBelowWatts) || ({cut_running.format(name)})",
             f"{name} needs idleBelowWatts, to cut only a machine that has gone, or cutRunning: true",
             field_path=f".{name}",
         )
@@ -85,29 +93,29 @@ def _meter(names: tuple[str, ...], *, alone: bool) -> tuple[Rule, ...]:
 
 
 class Placement(KubeModel):
-    """Where the Job runs, and for how long."""
+    """Timeout and scheduling constraints of a driver's Job."""
 
     timeout_seconds: Annotated[int, Bounds(minimum=30, maximum=3600)] = DEFAULT_TIMEOUT
-    """How long switching may take. What exceeds 300 is added to the claim's deadline."""
+    """Timeout of the power operation. Any time above 300 is added to the claim's deadline."""
     node_selector: Labels = Field(default_factory=dict)
-    """Labels of the nodes that may run the Job: those that reach the device."""
+    """Labels of the nodes that may run the Job. Select nodes that can reach the device."""
     tolerations: Annotated[
-        list[Annotated[JsonObject, ShapeOf(Toleration)]], ListKind("atomic"), Bounds(max_items=32)
+        list[Annotated[JsonObject, SchemaFrom(Toleration)]], ListType("atomic"), Bounds(max_items=32)
     ] = Field(default_factory=list)
-    """Tolerations, besides those for control-plane nodes that every lifecycle pod has."""
+    """Tolerations, in addition to the default ones for control plane nodes."""
 
 
 class PowerOn(Placement):
-    """What switches the machine on: exactly one driver."""
+    """How to power the machine on. Exactly one driver must be set."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        _exactly_one(STARTERS),
-        Rule(
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        _exactly_one(STARTUP_DRIVERS),
+        CelRule(
             "!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)",
             "a machine that is off runs no command: name the host that switches it, and say otherHost: true",
             field_path=".ssh",
         ),
-        Rule(
+        CelRule(
             "!has(self.wakeOnLan) || !has(self.after)",
             "wakeOnLan runs in the network of a node, where nothing of one's own may run: leave after out",
             field_path=".after",
@@ -115,142 +123,151 @@ class PowerOn(Placement):
     )
 
     wake_on_lan: Annotated[JsonObject | None, _driver("WakeOnLan")] = None
-    """A magic packet to its network card. Needs the component `wake-on-lan`."""
+    """Send a Wake-on-LAN packet. Requires the `wake-on-lan` component."""
     ssh: Annotated[JsonObject | None, _driver("Ssh")] = None
-    """A command on a host that switches the machine, like a hypervisor. Needs `otherHost: true`."""
-    ipmi: Annotated[JsonObject | None, _as_above("Ipmi")] = None
-    """A BMC that speaks IPMI."""
-    redfish: Annotated[JsonObject | None, _as_above("Redfish")] = None
-    """A BMC that speaks Redfish."""
+    """Run a command on a host that controls the machine, such as a hypervisor. Requires `otherHost: true`."""
+    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    """Use a BMC with IPMI."""
+    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    """Use a BMC with Redfish."""
     plug: Annotated[JsonObject | None, _driver("Plug")] = None
-    """A plug, for a machine that starts when its power comes back."""
+    """Use a smart plug. The machine must boot when power is restored."""
     mqtt: Annotated[JsonObject | None, _driver("Mqtt")] = None
-    """A plug behind an MQTT broker."""
-    proxmox: Annotated[JsonObject | None, _as_above("Proxmox")] = None
-    """A virtual machine of Proxmox VE."""
+    """Use a smart plug through an MQTT broker."""
+    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    """Use a Proxmox VE virtual machine."""
     snmp: Annotated[JsonObject | None, _driver("Snmp")] = None
-    """An outlet of a power distribution unit."""
+    """Use a PDU outlet over SNMP."""
     after: ContainerSpec | None = None
-    """A step of one's own that runs when the machine was switched on: tell Home Assistant."""
+    """Custom container that runs after power-on, for example to notify Home Assistant."""
 
 
 class PowerStep(KubeModel):
-    """One step on the way to off: exactly one driver."""
+    """One step of a shutdown sequence. Exactly one driver must be set."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (_exactly_one(STOPPERS), *_meter(_CUTTERS, alone=False))
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        _exactly_one(SHUTDOWN_DRIVERS),
+        *_relay_rules(_RELAY_DRIVERS, only_step=False),
+    )
 
-    ssh: Annotated[JsonObject | None, _as_above("Ssh")] = None
-    """A command over SSH."""
-    ipmi: Annotated[JsonObject | None, _as_above("Ipmi")] = None
-    """A BMC that speaks IPMI."""
-    redfish: Annotated[JsonObject | None, _as_above("Redfish")] = None
-    """A BMC that speaks Redfish."""
-    plug: Annotated[JsonObject | None, _as_above("Plug")] = None
-    """A plug."""
-    mqtt: Annotated[JsonObject | None, _as_above("Mqtt")] = None
-    """A plug behind an MQTT broker."""
-    proxmox: Annotated[JsonObject | None, _as_above("Proxmox")] = None
-    """A virtual machine of Proxmox VE."""
-    talos: Annotated[JsonObject | None, _as_above("Talos")] = None
-    """The Machine API of Talos Linux."""
-    snmp: Annotated[JsonObject | None, _as_above("Snmp")] = None
-    """An outlet of a power distribution unit."""
+    ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
+    """Run a command over SSH."""
+    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    """Use a BMC with IPMI."""
+    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    """Use a BMC with Redfish."""
+    plug: Annotated[JsonObject | None, _repeated_driver("Plug")] = None
+    """Use a smart plug."""
+    mqtt: Annotated[JsonObject | None, _repeated_driver("Mqtt")] = None
+    """Use a smart plug through an MQTT broker."""
+    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    """Use a Proxmox VE virtual machine."""
+    talos: Annotated[JsonObject | None, _repeated_driver("Talos")] = None
+    """Use the Talos Linux Machine API."""
+    snmp: Annotated[JsonObject | None, _repeated_driver("Snmp")] = None
+    """Use a PDU outlet over SNMP."""
     then_wait_seconds: Annotated[int, Bounds(minimum=0, maximum=120)] = 0
-    """Pause before the next step."""
+    """Delay before the next step."""
 
 
 class PowerOff(Placement):
-    """What switches the machine off: exactly one driver, or a sequence of them."""
+    """How to power the machine off. Exactly one driver or a sequence must be set."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        _exactly_one((*STOPPERS, "sequence")),
-        _time_to_cut(BOTH),
-        *_meter(_CUTTERS, alone=True),
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        _exactly_one((*SHUTDOWN_DRIVERS, "sequence")),
+        _force_off_timeout_rule(TWO_WAY_DRIVERS),
+        *_relay_rules(_RELAY_DRIVERS, only_step=True),
     )
 
-    ssh: Annotated[JsonObject | None, _as_above("Ssh")] = None
-    """A command over SSH; by default the system is powered off."""
-    ipmi: Annotated[JsonObject | None, _as_above("Ipmi")] = None
-    """A BMC that speaks IPMI."""
-    redfish: Annotated[JsonObject | None, _as_above("Redfish")] = None
-    """A BMC that speaks Redfish."""
-    plug: Annotated[JsonObject | None, _as_above("Plug")] = None
-    """A plug, which cuts the machine."""
-    mqtt: Annotated[JsonObject | None, _as_above("Mqtt")] = None
-    """A plug behind an MQTT broker, which cuts the machine."""
-    proxmox: Annotated[JsonObject | None, _as_above("Proxmox")] = None
-    """A virtual machine of Proxmox VE."""
+    ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
+    """Run a command over SSH. The default command powers off the system."""
+    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    """Use a BMC with IPMI."""
+    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    """Use a BMC with Redfish."""
+    plug: Annotated[JsonObject | None, _repeated_driver("Plug")] = None
+    """Remove power with a smart plug."""
+    mqtt: Annotated[JsonObject | None, _repeated_driver("Mqtt")] = None
+    """Remove power with a smart plug through an MQTT broker."""
+    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    """Use a Proxmox VE virtual machine."""
     talos: Annotated[JsonObject | None, _driver("Talos")] = None
-    """The Machine API of Talos Linux."""
-    snmp: Annotated[JsonObject | None, _as_above("Snmp")] = None
-    """An outlet of a power distribution unit, which cuts the machine."""
-    sequence: Annotated[list[PowerStep] | None, ListKind("atomic"), Bounds(min_items=2, max_items=4)] = None
-    """Steps in their order, like `ssh` and then `plug`. A step whose end holds already is skipped."""
+    """Use the Talos Linux Machine API."""
+    snmp: Annotated[JsonObject | None, _repeated_driver("Snmp")] = None
+    """Remove power at a PDU outlet over SNMP."""
+    sequence: Annotated[list[PowerStep] | None, ListType("atomic"), Bounds(min_items=2, max_items=4)] = None
+    """Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds."""
     before: ContainerSpec | None = None
-    """A step of one's own that runs before the driver switches: unmount, tell Home Assistant."""
+    """Custom container that runs before the driver, for example to unmount a volume."""
 
 
 class Sleep(StrEnum):
-    """What becomes of the node of a machine that is suspended instead of switched off."""
+    """What happens to the Node object of a machine that is suspended instead of powered off."""
 
     RESTART = "restart"
-    """The machine restarts its kubelet when it wakes, which registers anew: the node goes as always."""
+    """The Node object is deleted as usual. On resume, the machine restarts its kubelet, which registers again."""
     KEEP_NODE = "keepNode"
-    """The node object stays."""
+    """The Node object is kept."""
 
 
-def _cut_by(place: str, relays: tuple[str, ...] = _CUTTERS) -> str:
-    """Whether something there takes the power away from a machine that says that it is on."""
-    hard = [f"has({place}.{name}) && has({place}.{name}.hardAfterSeconds)" for name in BOTH]
-    return " || ".join([*(f"has({place}.{name})" for name in relays), *(f"({one})" for one in hard)])
+def _forces_off(path: str, relays: tuple[str, ...] = _RELAY_DRIVERS) -> str:
+    """Return a CEL expression that is true if a driver under `path` can force power off."""
+    hard = [f"has({path}.{name}) && has({path}.{name}.hardAfterSeconds)" for name in TWO_WAY_DRIVERS]
+    return " || ".join([*(f"has({path}.{name})" for name in relays), *(f"({check})" for check in hard)])
 
 
-_ATTRIBUTES: Final = tuple({to_snake(name) for name in (*STARTERS, *STOPPERS)})
+_DRIVER_FIELDS: Final = tuple({to_snake(name) for name in (*STARTUP_DRIVERS, *SHUTDOWN_DRIVERS)})
 
 
-def _has_driver(place: KubeModel) -> bool:
-    return any(vars(place).get(name) is not None for name in _ATTRIBUTES)
+def _has_driver(model: KubeModel) -> bool:
+    return any(vars(model).get(name) is not None for name in _DRIVER_FIELDS)
 
 
 class SlotPower(KubeModel):
-    """How the machine is switched, where no pod spec says it."""
+    """The built-in drivers that power a machine on and off, as an alternative to custom pod specs."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (
-        Rule(f"{_given(BOTH)} <= 1", f"name at most one of {', '.join(BOTH)}"),
-        Rule(
-            f"{_given(BOTH)} == 0 || (!has(self.startup) && !has(self.shutdown))",
-            f"{', '.join(BOTH)} switch on and off: leave startup and shutdown out, or put the driver into them",
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        CelRule(f"{_count_set(TWO_WAY_DRIVERS)} <= 1", f"name at most one of {', '.join(TWO_WAY_DRIVERS)}"),
+        CelRule(
+            f"{_count_set(TWO_WAY_DRIVERS)} == 0 || (!has(self.startup) && !has(self.shutdown))",
+            f"{', '.join(TWO_WAY_DRIVERS)} switch on and off: leave startup and shutdown out, or put the driver into them",
         ),
-        _time_to_cut(BOTH),
-        Rule(
-            f"!has(self.sleep) || !({_cut_by('self', ())} || (has(self.shutdown) && ({_cut_by('self.shutdown')} || "
-            f"(has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_cut_by('one')})))))",
+        _force_off_timeout_rule(TWO_WAY_DRIVERS),
+        CelRule(
+            f"!has(self.sleep) || !({_forces_off('self', ())} || (has(self.shutdown) && ({_forces_off('self.shutdown')} || "
+            f"(has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_forces_off('one')})))))",
             "a machine that sleeps would lose what it has in memory: leave sleep out, or plugs and hardAfterSeconds",
             field_path=".sleep",
         ),
     )
 
     sleep: Sleep | None = None
-    """Switching off means suspend. `restart`: it restarts its kubelet on waking; `keepNode`: its Node stays."""
+    """Set if the shutdown suspends the machine.
+
+    `restart`: it restarts its kubelet on resume. `keepNode`: keep its Node.
+    """
     ipmi: Annotated[JsonObject | None, _driver("Ipmi")] = None
-    """A BMC that speaks IPMI, for on and off."""
+    """Power on and off through a BMC with IPMI."""
     redfish: Annotated[JsonObject | None, _driver("Redfish")] = None
-    """A BMC that speaks Redfish, for on and off."""
+    """Power on and off through a BMC with Redfish."""
     proxmox: Annotated[JsonObject | None, _driver("Proxmox")] = None
-    """A virtual machine of Proxmox VE, for on and off."""
+    """Power a Proxmox VE virtual machine on and off."""
     timeout_seconds: Annotated[int | None, Bounds(minimum=30, maximum=3600)] = None
-    """How long switching may take, where one driver does both; by default 300."""
+    """Timeout of a power operation if one driver handles both directions. Defaults to 300."""
     startup: PowerOn | None = None
-    """What switches the machine on; instead of `startupPodSpec`."""
+    """How to power the machine on. Alternative to `startupPodSpec`."""
     shutdown: PowerOff | None = None
-    """What switches the machine off; instead of `shutdownPodSpec`."""
+    """How to power the machine off. Alternative to `shutdownPodSpec`."""
 
-    def drives(self, side: PowerOn | PowerOff | None) -> bool:
-        """Whether every step of that way has a driver that this version knows."""
-        if isinstance(side, PowerOff) and side.sequence:
-            return all(map(_has_driver, side.sequence))
-        return _has_driver(side or self)
+    def has_known_driver(self, operation: PowerOn | PowerOff | None) -> bool:
+        """Return whether every step of the operation has a driver that this version supports.
 
-    def timeout_of(self, side: Placement | None) -> int:
-        """Seconds for one way: its own, or those of the driver that does both."""
-        return side.timeout_seconds if side is not None else self.timeout_seconds or DEFAULT_TIMEOUT
+        If `operation` is None, check the top-level driver that handles both directions.
+        """
+        if isinstance(operation, PowerOff) and operation.sequence:
+            return all(map(_has_driver, operation.sequence))
+        return _has_driver(operation or self)
+
+    def timeout_for(self, operation: Placement | None) -> int:
+        """Return the operation's timeout in seconds. If `operation` is None, return that of the top-level driver."""
+        return operation.timeout_seconds if operation is not None else self.timeout_seconds or DEFAULT_TIMEOUT

@@ -25,7 +25,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: A machine that serves by the clock.
+        description: A machine that joins and leaves the cluster on a schedule.
         properties:
           apiVersion:
             type: string
@@ -36,33 +36,36 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which machine, when, and how it leaves.
+            description: The machine, its schedule and how it is removed.
             type: object
             properties:
               schedule:
-                description: When it serves.
+                description: When the machine is in the cluster.
                 type: object
                 properties:
                   daysOfWeek:
-                    description: Days like `mon`, or ranges like `fri-mon`; commas join them.
+                    description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
+                      by commas.
                     type: array
                     items:
                       type: string
                     x-kubernetes-list-type: atomic
                   hoursOfDay:
-                    description: Whole hours like `9`, or ranges like `9-17`, both ends included; commas join them.
+                    description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list
+                      several, separated by commas.
                     type: array
                     items:
                       type: string
                     x-kubernetes-list-type: atomic
                   windows:
-                    description: Spans to the minute, beside the hours above.
+                    description: Time ranges with minute precision, in addition to `hoursOfDay`.
                     type: array
                     items:
                       type: object
                       properties:
                         days:
-                          description: Days on which the window begins, like `mon-fri`; none means every day.
+                          description: Days on which the window starts, for example `mon-fri`. Empty means every
+                            day.
                           type: array
                           items:
                             type: string
@@ -70,11 +73,11 @@ spec:
                           x-kubernetes-list-type: atomic
                           maxItems: 7
                         from:
-                          description: First minute, like `"22:30"`.
+                          description: Start time (inclusive), for example `"22:30"`.
                           type: string
                           maxLength: 16
                         to:
-                          description: The minute at which it ends, `"24:00"` for midnight; one before `from` is
+                          description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
                             on the next day.
                           type: string
                           maxLength: 16
@@ -90,15 +93,15 @@ spec:
                       type: object
                       properties:
                         from:
-                          description: First day, like `"2026-12-24"`.
+                          description: First day, for example `"2026-12-24"`.
                           type: string
                           maxLength: 16
                         to:
-                          description: 'Last day; absent: the first is the only one.'
+                          description: Last day (inclusive). Defaults to `from`.
                           type: string
                           maxLength: 16
                         reason:
-                          description: Why, for people.
+                          description: Human-readable reason.
                           type: string
                           maxLength: 256
                       required:
@@ -106,17 +109,18 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 512
                   timezone:
-                    description: Name of the time zone whose clocks count, like `Europe/Berlin`.
+                    description: Time zone of the schedule, for example `Europe/Berlin`.
                     type: string
                     maxLength: 64
                     default: UTC
                   enabled:
-                    description: 'Whether the schedule is followed. Leave it out of Git: a reclaim switches it off.'
+                    description: Whether the schedule is enabled. Do not set this field in Git, because a reclaim
+                      sets it to false.
                     type: boolean
                     default: true
               slotRef:
-                description: The slot whose machine serves by this schedule. Immutable; without it the machine is
-                  one of Cluster API.
+                description: The slot that follows this schedule. Immutable. If omitted, the machine is created
+                  through Cluster API.
                 type: object
                 properties:
                   name:
@@ -132,7 +136,8 @@ spec:
                 required:
                 - name
               mode:
-                description: 'For a slot: whether an open window claims the machine, or only lets others claim it.'
+                description: Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
+                  others to claim it.
                 type: string
                 enum:
                 - Always
@@ -144,17 +149,17 @@ spec:
                 maxLength: 63
                 minLength: 1
               bootstrapSpec:
-                description: What prepares the machine for its cluster.
+                description: The Cluster API bootstrap config to create for the machine.
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version, like `infrastructure.cluster.x-k8s.io/v1beta1`.
+                    description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
                     type: string
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                   spec:
-                    description: Its spec, passed on as it is.
+                    description: Spec of the object, passed on unchanged.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
@@ -162,17 +167,17 @@ spec:
                 - kind
                 - spec
               infrastructureSpec:
-                description: What reaches the machine.
+                description: The Cluster API infrastructure object to create for the machine.
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version, like `infrastructure.cluster.x-k8s.io/v1beta1`.
+                    description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
                     type: string
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                   spec:
-                    description: Its spec, passed on as it is.
+                    description: Spec of the object, passed on unchanged.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
@@ -180,42 +185,44 @@ spec:
                 - kind
                 - spec
               machineTemplate:
-                description: Labels and annotations of the Machine.
+                description: Labels and annotations for the Cluster API Machine.
                 type: object
                 properties:
                   labels:
-                    description: Its labels.
+                    description: Labels to add to the Machine.
                     type: object
                     additionalProperties:
                       type: string
                   annotations:
-                    description: Its annotations.
+                    description: Annotations to add to the Machine.
                     type: object
                     additionalProperties:
                       type: string
                 nullable: true
               priority:
-                description: Kept for manifests that have it; without effect.
+                description: Has no effect. Accepted for compatibility with 5-spot manifests.
                 type: integer
                 format: int64
                 minimum: 0
                 maximum: 255
                 default: 50
               gracefulShutdownTimeout:
-                description: How long the machine serves on after its window, so that work can end.
+                description: Grace period after the window closes, so that running work can finish before the drain
+                  starts.
                 type: string
                 default: 5m
               nodeDrainTimeout:
-                description: How long its pods may take to leave after that.
+                description: Maximum duration of the drain that follows the grace period.
                 type: string
                 default: 5m
               killSwitch:
-                description: The machine leaves at once, without grace and drain, and stays away until this is off.
+                description: Remove the machine immediately, without grace period or drain, and keep it out while
+                  this is true.
                 type: boolean
                 default: false
               killIfCommands:
-                description: When a process of the machine's owner matches one of these, the machine is given back
-                  at once (opt-in).
+                description: Process patterns (opt-in). The machine is reclaimed immediately when a process of its
+                  owner matches one.
                 type: array
                 items:
                   type: string
@@ -224,20 +231,20 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 100
               nodeTaints:
-                description: Taints that the machine's node carries while it serves.
+                description: Taints to apply to the machine's node while it is in the cluster.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: Its key.
+                      description: Taint key.
                       type: string
                     value:
-                      description: Its value; an empty one is none.
+                      description: Taint value. An empty value is the same as none.
                       type: string
                       nullable: true
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
@@ -263,11 +270,11 @@ spec:
               reason: FieldValueForbidden
           status:
             type: object
-            description: Reports, and the few instants that must outlast a manager; `schedule.law` lists which of
-              them decide.
+            description: Observed state. It also stores the timestamps and references that must survive a manager
+              restart.
             properties:
               phase:
-                description: What the machine does.
+                description: Current phase.
                 type: string
                 enum:
                 - Pending
@@ -279,7 +286,7 @@ spec:
                 - EmergencyRemove
                 - Error
               message:
-                description: Why, in words.
+                description: Human-readable explanation of the phase.
                 type: string
                 maxLength: 32768
               inSchedule:
@@ -290,19 +297,19 @@ spec:
                 type: string
                 format: date-time
               nextCleanup:
-                description: 'When the present window closes; during a grace: when it ends.'
+                description: When the current window closes. During a grace period, when the grace period ends.
                 type: string
                 format: date-time
               lastScheduledTime:
-                description: When its machine was last asked for.
+                description: When the schedule last requested the machine.
                 type: string
                 format: date-time
               shutdownStartedAt:
-                description: When the present grace began.
+                description: When the current grace period started.
                 type: string
                 format: date-time
               skipUntil:
-                description: Until when an open window claims no machine, because somebody ended its claim by hand.
+                description: The machine is not claimed again before this time, because its claim was deleted manually.
                 type: string
                 format: date-time
               nodeRef:
@@ -310,123 +317,123 @@ spec:
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version.
+                    description: API group and version of the object.
                     type: string
                     maxLength: 316
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                     maxLength: 316
                   name:
-                    description: Its name.
+                    description: Name of the object.
                     type: string
                     maxLength: 316
                   namespace:
-                    description: Its namespace, empty for the ScheduledMachine's own.
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
                     type: string
                     maxLength: 316
                   uid:
-                    description: Its identity.
+                    description: UID of the object.
                     type: string
                     maxLength: 316
                 required:
                 - name
               providerID:
-                description: The machine's provider id.
+                description: Provider ID of the machine.
                 type: string
                 maxLength: 1024
               machineRef:
-                description: The Machine of Cluster API.
+                description: The Cluster API Machine.
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version.
+                    description: API group and version of the object.
                     type: string
                     maxLength: 316
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                     maxLength: 316
                   name:
-                    description: Its name.
+                    description: Name of the object.
                     type: string
                     maxLength: 316
                   namespace:
-                    description: Its namespace, empty for the ScheduledMachine's own.
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
                     type: string
                     maxLength: 316
                   uid:
-                    description: Its identity.
+                    description: UID of the object.
                     type: string
                     maxLength: 316
                 required:
                 - name
               bootstrapRef:
-                description: What prepares it.
+                description: The Cluster API bootstrap config.
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version.
+                    description: API group and version of the object.
                     type: string
                     maxLength: 316
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                     maxLength: 316
                   name:
-                    description: Its name.
+                    description: Name of the object.
                     type: string
                     maxLength: 316
                   namespace:
-                    description: Its namespace, empty for the ScheduledMachine's own.
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
                     type: string
                     maxLength: 316
                   uid:
-                    description: Its identity.
+                    description: UID of the object.
                     type: string
                     maxLength: 316
                 required:
                 - name
               infrastructureRef:
-                description: What reaches it.
+                description: The Cluster API infrastructure object.
                 type: object
                 properties:
                   apiVersion:
-                    description: Its group and version.
+                    description: API group and version of the object.
                     type: string
                     maxLength: 316
                   kind:
-                    description: Its kind.
+                    description: Kind of the object.
                     type: string
                     maxLength: 316
                   name:
-                    description: Its name.
+                    description: Name of the object.
                     type: string
                     maxLength: 316
                   namespace:
-                    description: Its namespace, empty for the ScheduledMachine's own.
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
                     type: string
                     maxLength: 316
                   uid:
-                    description: Its identity.
+                    description: UID of the object.
                     type: string
                     maxLength: 316
                 required:
                 - name
               claimRef:
-                description: The live claim of the slot.
+                description: The active claim of the slot.
                 type: object
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the claim.
                     type: string
                     maxLength: 316
                   uid:
-                    description: Its identity.
+                    description: UID of the claim.
                     type: string
                     maxLength: 316
                   call:
-                    description: Who asked for it.
+                    description: Source of the claim.
                     type: string
                     enum:
                     - IncreaseSize
@@ -437,20 +444,20 @@ spec:
                 - name
                 - uid
               appliedNodeTaints:
-                description: Taints that were put on the node.
+                description: Taints that the operator added to the node.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: Its key.
+                      description: Taint key.
                       type: string
                     value:
-                      description: Its value; an empty one is none.
+                      description: Taint value. An empty value is the same as none.
                       type: string
                       nullable: true
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
@@ -461,53 +468,55 @@ spec:
                   - effect
                 x-kubernetes-list-type: atomic
               reclaim:
-                description: The last emergency reclaim.
+                description: The most recent emergency reclaim.
                 type: object
                 properties:
                   nodeName:
-                    description: The node that left.
+                    description: Name of the reclaimed node.
                     type: string
                     maxLength: 316
                   nodeUid:
-                    description: Its identity; with `requestedAt` that of the request.
+                    description: UID of the node. Together with `requestedAt`, it identifies the request.
                     type: string
                     maxLength: 316
                   reason:
-                    description: Why, as it was asked for.
+                    description: Reason given in the request.
                     type: string
                     maxLength: 1024
                   requestedAt:
-                    description: 'The instant that the request stated: text, compared for equality only.'
+                    description: Time given in the request. It is treated as text and only compared for equality.
                     type: string
                     maxLength: 316
                   byHand:
-                    description: 'A person took this machine of Cluster API: enabling the schedule does not bring
-                      it back.'
+                    description: A user reclaimed this Cluster API machine manually, so enabling the schedule does
+                      not return it.
                     type: boolean
                   handledAt:
-                    description: When it was done.
+                    description: When the reclaim was completed.
                     type: string
                     format: date-time
                   disabledGeneration:
-                    description: The first generation that was seen after the schedule was switched off for it.
+                    description: First generation observed after the reclaim disabled the schedule.
                     type: integer
                     format: int64
                   returnedAt:
-                    description: 'When its schedule took the machine back: from then on this return is among `returns`.'
+                    description: When the schedule returned the machine to the cluster. Once set, this return is
+                      included in `returns`.
                     type: string
                     format: date-time
                   returns:
-                    description: How often the machine came back since, in short succession.
+                    description: Number of automatic returns in short succession. Each one increases the delay before
+                      the next.
                     type: integer
                     format: int64
               conditions:
-                description: Conditions of the machine; see docs/reasons.
+                description: Conditions of the ScheduledMachine. See docs/reasons.
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -519,11 +528,11 @@ spec:
                       - 'False'
                       - Unknown
                     reason:
-                      description: Why, in one word that a program may match on.
+                      description: Machine-readable reason in CamelCase.
                       type: string
                       maxLength: 1024
                     message:
-                      description: Why, in words, with names and numbers.
+                      description: Human-readable details.
                       type: string
                       maxLength: 32768
                     lastTransitionTime:
@@ -531,7 +540,7 @@ spec:
                       type: string
                       format: date-time
                     observedGeneration:
-                      description: The generation of the spec that the condition is about.
+                      description: Generation of the spec that the condition describes.
                       type: integer
                       format: int64
                   required:
@@ -542,7 +551,7 @@ spec:
                 - type
                 maxItems: 32
               observedGeneration:
-                description: The generation of the spec that the status is about.
+                description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
         required:
@@ -553,7 +562,7 @@ spec:
     - name: Phase
       type: string
       jsonPath: .status.phase
-      description: What the machine does.
+      description: Phase of the ScheduledMachine.
     - name: InSchedule
       type: boolean
       jsonPath: .status.inSchedule
@@ -561,7 +570,7 @@ spec:
     - name: Enabled
       type: boolean
       jsonPath: .spec.schedule.enabled
-      description: Whether the schedule is followed.
+      description: Whether the schedule is enabled.
     - name: Schedule Days
       type: string
       jsonPath: .spec.schedule.daysOfWeek
@@ -573,11 +582,11 @@ spec:
     - name: KillSwitch
       type: boolean
       jsonPath: .spec.killSwitch
-      description: Whether the machine is kept away.
+      description: Whether the kill switch is on.
     - name: Next
       type: string
       jsonPath: .status.conditions[?(@.type=="Scheduled")].message
-      description: What comes next, and when.
+      description: The next scheduled change.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp

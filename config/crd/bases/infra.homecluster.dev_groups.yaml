@@ -26,7 +26,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: 'A pool: slots whose label `infra.homecluster.dev/group` names it.'
+        description: A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`.
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 63
           message: 'metadata.name is longer than 63 characters: a Group''s name is a label value, choose a shorter
@@ -43,11 +43,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: How the pool scales, and what its nodes look like.
+            description: Scaling options and node settings of the pool.
             type: object
             properties:
               scaleDownUtilizationThreshold:
-                description: A machine used less than this fraction may be switched off.
+                description: A machine with a utilization below this fraction may be powered off.
                 type: string
                 maxLength: 16
                 minLength: 1
@@ -57,7 +57,7 @@ spec:
                   messageExpression: '''"'' + self + ''" is not a fraction: write a decimal number from 0 to 1 in
                     quotes, like "0.5"'''
               scaleDownGpuUtilizationThreshold:
-                description: As scaleDownUtilizationThreshold, for machines with GPUs.
+                description: Like `scaleDownUtilizationThreshold`, for machines with GPUs.
                 type: string
                 maxLength: 16
                 minLength: 1
@@ -67,7 +67,7 @@ spec:
                   messageExpression: '''"'' + self + ''" is not a fraction: write a decimal number from 0 to 1 in
                     quotes, like "0.5"'''
               scaleDownUnneededTime:
-                description: How long a machine must be unneeded before it is switched off.
+                description: How long a machine must be unneeded before it is powered off.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -76,7 +76,7 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit,
                     like 90s or 12m10s'''
               scaleDownUnreadyTime:
-                description: How long a machine must be unready before it is switched off.
+                description: How long a machine must be unready before it is powered off.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -85,10 +85,13 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit,
                     like 90s or 12m10s'''
               maxNodeProvisionTime:
-                description: 'How long the autoscaler waits for a node. A floor of every claim''s deadline, never
-                  a ceiling below our budget;
+                description: 'How long Cluster Autoscaler waits for a node.
 
-                  what it has above the boot budget is also added to the waits for registration and readiness.'
+
+                  It can extend a claim''s deadline but never shortens it. Any time above the operator''s own startup
+                  budget is also
+
+                  added to the registration and readiness timeouts.'
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -101,20 +104,20 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for
                     the default'''
               zeroOrMaxNodeScaling:
-                description: The autoscaler turns all machines of the pool on or none.
+                description: Cluster Autoscaler powers on either all machines of the pool or none.
                 type: boolean
               ignoreDaemonSetsUtilization:
-                description: Pods of DaemonSets do not count as use.
+                description: Exclude DaemonSet pods from the utilization.
                 type: boolean
               nodeReadinessTaints:
-                description: While a node carries one of these it cannot take the pool's work. The default is Cilium's;
-                  `[]` for none.
+                description: A node is not ready for pods while it has one of these taints. Defaults to Cilium's
+                  taint. Use `[]` for none.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: The taint's key, NAME or DOMAIN/NAME.
+                      description: 'Taint key: NAME or DOMAIN/NAME.'
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -125,14 +128,14 @@ spec:
                         messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like
                           example.com/gpu'''
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
                       - PreferNoSchedule
                       - NoExecute
                     value:
-                      description: An optional value; it is not part of the taint's identity.
+                      description: Optional value. It is not part of the taint's identity.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
@@ -155,13 +158,13 @@ spec:
                 - key: node.cilium.io/agent-not-ready
                   effect: NoExecute
               nodeTaints:
-                description: Taints put on every node of the pool when it is ready.
+                description: Taints added to every node of the pool when it is ready.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: The taint's key, NAME or DOMAIN/NAME.
+                      description: 'Taint key: NAME or DOMAIN/NAME.'
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -172,14 +175,14 @@ spec:
                         messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like
                           example.com/gpu'''
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
                       - PreferNoSchedule
                       - NoExecute
                     value:
-                      description: An optional value; it is not part of the taint's identity.
+                      description: Optional value. It is not part of the taint's identity.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
@@ -197,7 +200,7 @@ spec:
                 - effect
                 maxItems: 32
               nodeLabels:
-                description: Labels put on every node of the pool.
+                description: Labels added to every node of the pool.
                 type: object
                 additionalProperties:
                   type: string
@@ -217,21 +220,21 @@ spec:
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                     like example.com/rack'''
               minSize:
-                description: The autoscaler keeps at least so many machines wanted.
+                description: Minimum number of machines that Cluster Autoscaler keeps requested.
                 type: integer
                 format: int64
                 minimum: 0
                 maximum: 10000
               maxSize:
-                description: The autoscaler wants at most so many machines; also never more than there are slots
-                  that can serve.
+                description: Maximum number of machines that Cluster Autoscaler requests. Also limited by the number
+                  of usable slots.
                 type: integer
                 format: int64
                 minimum: 0
                 maximum: 10000
               bootSpacing:
-                description: 'Least time between two machines of the pool being asked to start; at most 10m. Absent:
-                  all at once.'
+                description: Minimum time between two startups in the pool, at most 10m. By default, machines start
+                  simultaneously.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -244,11 +247,11 @@ spec:
                   message: 'longer than 10m: write at most 10m'
                   messageExpression: '''"'' + string(self) + ''" is longer than 10m: write at most 10m'''
               template:
-                description: What a machine of the pool offers; needed to scale up from zero.
+                description: The node that a machine of the pool provides. Required to scale up from zero.
                 type: object
                 properties:
                   capacity:
-                    description: 'Resources of the machine, like `cpu: "16"`.'
+                    description: 'Resources of the machine, for example `cpu: "16"`.'
                     type: object
                     additionalProperties:
                       type: string
@@ -269,8 +272,8 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   allocatable:
-                    description: Resources left for pods, if less than `capacity`. Too high a number boots machines
-                      on which pods do not fit.
+                    description: Resources available to pods, if less than `capacity`. If too high, machines boot
+                      for pods that do not fit.
                     type: object
                     additionalProperties:
                       type: string
@@ -291,7 +294,7 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   labels:
-                    description: Labels that the node will carry.
+                    description: Labels that the node will have.
                     type: object
                     additionalProperties:
                       type: string
@@ -311,13 +314,13 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   taints:
-                    description: Taints that stay on the node; not the ones that go away while it starts.
+                    description: Permanent taints of the node. Do not list startup taints.
                     type: array
                     items:
                       type: object
                       properties:
                         key:
-                          description: The taint's key, NAME or DOMAIN/NAME.
+                          description: 'Taint key: NAME or DOMAIN/NAME.'
                           type: string
                           maxLength: 316
                           minLength: 1
@@ -328,14 +331,14 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                               like example.com/gpu'''
                         effect:
-                          description: What it does to pods that do not tolerate it.
+                          description: Effect on pods that do not tolerate the taint.
                           type: string
                           enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         value:
-                          description: An optional value; it is not part of the taint's identity.
+                          description: Optional value. It is not part of the taint's identity.
                           type: string
                           maxLength: 63
                           x-kubernetes-validations:
@@ -353,11 +356,11 @@ spec:
                     - effect
                     maxItems: 32
               drain:
-                description: How pods leave a machine before it is switched off.
+                description: How a node is drained before its machine is powered off.
                 type: object
                 properties:
                   timeout:
-                    description: How long pods may take to leave before the machine is switched off.
+                    description: Maximum time to wait for pods to be evicted before the machine is powered off.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
@@ -367,16 +370,17 @@ spec:
                         like 90s or 12m10s'''
                     default: 5m0s
                   force:
-                    description: Delete what has not left by then; if false the machine goes off under it.
+                    description: Delete the remaining pods after the timeout. If false, the machine is powered off
+                      while they still run.
                     type: boolean
                     default: true
                 default: {}
               energy:
-                description: What electricity costs, and when a day begins, for the energy report.
+                description: Electricity price and time zone for the energy report.
                 type: object
                 properties:
                   pricePerKWh:
-                    description: Price of a kilowatt-hour. Without it no cost is shown.
+                    description: Price per kilowatt-hour. If omitted, no cost is shown.
                     type: string
                     maxLength: 16
                     minLength: 1
@@ -386,7 +390,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a rate: write a decimal number in quotes, like
                         "0.012"'''
                   currency:
-                    description: The price's currency, like `EUR`. Nothing is converted.
+                    description: Currency of the price, for example `EUR`. Amounts are never converted.
                     type: string
                     maxLength: 16
                     minLength: 1
@@ -396,7 +400,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a currency: write its three capital letters,
                         like EUR'''
                   timeZone:
-                    description: The time zone whose midnight begins a day, like `Europe/Berlin`.
+                    description: Time zone for daily totals, for example `Europe/Berlin`.
                     type: string
                     maxLength: 64
                     minLength: 1
@@ -410,18 +414,21 @@ spec:
                 - rule: has(self.pricePerKWh) == has(self.currency)
                   message: 'pricePerKWh and currency go together: give both, like "0.32" and EUR, or neither'
               adoptRunningMachines:
-                description: Machines that are on when their slot is first seen are kept (an `Adopt` claim) instead
-                  of being switched off.
+                description: Create an `Adopt` claim for a machine that is on when its slot is first seen, instead
+                  of powering it off.
                 type: boolean
               deleteNodeObjects:
-                description: 'Delete the Node object of a machine that we switched off. If kept, the autoscaler
-                  counts it as an unready node.
+                description: 'Delete the Node object after powering a machine off. Cluster Autoscaler counts a kept
+                  Node as unready.
 
-                  A pool whose machines suspend instead of going off has to keep it: their kubelets do not register
-                  again.
 
-                  One that merely fell silent keeps its Node object until its next boot: it may be running, cut
-                  off from the cluster.'
+                  Set this to false if the machines suspend instead of powering off, because their kubelets do not
+                  register again. A
+
+                  machine that only stops sending heartbeats keeps its Node object until its next startup, because
+                  it may still be
+
+                  running without a connection to the cluster.'
                 type: boolean
                 default: true
             x-kubernetes-validations:
@@ -436,26 +443,27 @@ spec:
             default: {}
           status:
             type: object
-            description: Reports. Nothing reads them to decide.
+            description: Observed state of a pool. It is informational and never used for decisions.
             properties:
               slots:
-                description: Slots whose label names the pool.
+                description: Number of slots in the pool.
                 type: integer
                 format: int64
               'on':
-                description: 'Machines whose kubelet speaks, Ready or not: they are on.'
+                description: Number of machines with a kubelet heartbeat, whether Ready or not.
                 type: integer
                 format: int64
               'off':
-                description: 'The others: switched off, or silent. Which of the two, each slot says.'
+                description: Number of machines that are off or have no kubelet heartbeat. Each slot's status shows
+                  which.
                 type: integer
                 format: int64
               target:
-                description: 'Machines that are wanted: the size that the autoscaler is told.'
+                description: Number of requested machines. This is the target size reported to Cluster Autoscaler.
                 type: integer
                 format: int64
               health:
-                description: healthy, degraded, offline or unknown.
+                description: 'Health of the pool: healthy, degraded, offline or unknown.'
                 type: string
                 enum:
                 - healthy
@@ -463,26 +471,26 @@ spec:
                 - offline
                 - unknown
               lastScaleAt:
-                description: When the target last changed.
+                description: When the target size last changed.
                 type: string
                 format: date-time
               lastScaleAction:
-                description: What that change was.
+                description: Description of the last change of the target size.
                 type: string
                 maxLength: 256
               managerAway:
-                description: The last times in which no manager led, oldest first. The energy report counts them
+                description: Recent periods without a leading manager, oldest first. The energy report counts them
                   as unknown.
                 type: array
                 items:
                   type: object
                   properties:
                     from:
-                      description: When the last leader was last heard of.
+                      description: When the previous leader was last seen.
                       type: string
                       format: date-time
                     until:
-                      description: When the next one began.
+                      description: When the next leader started.
                       type: string
                       format: date-time
                   required:
@@ -491,13 +499,13 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 32
               conditions:
-                description: Conditions of the pool; see docs/reasons.
+                description: Conditions of the pool. See docs/reasons.
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -509,11 +517,11 @@ spec:
                       - 'False'
                       - Unknown
                     reason:
-                      description: Why, in one word that a program may match on.
+                      description: Machine-readable reason in CamelCase.
                       type: string
                       maxLength: 1024
                     message:
-                      description: Why, in words, with names and numbers.
+                      description: Human-readable details.
                       type: string
                       maxLength: 32768
                     lastTransitionTime:
@@ -521,7 +529,7 @@ spec:
                       type: string
                       format: date-time
                     observedGeneration:
-                      description: The generation of the spec that the condition is about.
+                      description: Generation of the spec that the condition describes.
                       type: integer
                       format: int64
                   required:
@@ -532,7 +540,7 @@ spec:
                 - type
                 maxItems: 32
               observedGeneration:
-                description: The generation of the spec that the report is about.
+                description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
         required:
@@ -543,19 +551,19 @@ spec:
     - name: Slots
       type: integer
       jsonPath: .status.slots
-      description: Slots of the pool.
+      description: Number of slots in the pool.
     - name: 'On'
       type: integer
       jsonPath: .status.on
-      description: Machines whose kubelet speaks.
+      description: Machines with a kubelet heartbeat.
     - name: 'Off'
       type: integer
       jsonPath: .status.off
-      description: 'The others: switched off, or silent.'
+      description: Machines without a kubelet heartbeat.
     - name: Target
       type: integer
       jsonPath: .status.target
-      description: Machines that are wanted.
+      description: Number of requested machines.
     - name: Health
       type: string
       jsonPath: .status.health
@@ -563,7 +571,7 @@ spec:
     - name: Frozen
       type: string
       jsonPath: .status.conditions[?(@.type=="Frozen")].status
-      description: Whether nothing of the pool is switched for now; the condition says until when, and why.
+      description: Whether power operations are frozen. The Frozen condition gives the reason and end time.
     - name: Last-Action
       type: string
       jsonPath: .status.lastScaleAction

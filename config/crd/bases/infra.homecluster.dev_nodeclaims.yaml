@@ -26,7 +26,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: One request for one machine, from its creation to its end.
+        description: A request for one machine to be on. The machine stays on while the claim is active.
         properties:
           apiVersion:
             type: string
@@ -37,11 +37,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: What is asked for.
+            description: The requested machine and the limits of the request.
             type: object
             properties:
               slotRef:
-                description: The slot whose machine is wanted. Immutable.
+                description: The requested slot. Immutable.
                 type: object
                 properties:
                   name:
@@ -61,7 +61,7 @@ spec:
                   message: 'spec.slotRef is immutable: delete this claim and make a new one'
                   reason: FieldValueForbidden
               call:
-                description: Who asks. Immutable; by hand it is Manual.
+                description: Source of the claim. Use `Manual` when you create a claim yourself. Immutable.
                 type: string
                 enum:
                 - IncreaseSize
@@ -73,7 +73,8 @@ spec:
                   message: 'spec.call is immutable: delete this claim and make a new one'
                   reason: FieldValueForbidden
               group:
-                description: 'The pool that it is asked for: a record, the slot''s own label decides. Immutable.'
+                description: Pool that the claim is created for. Informational, because the slot's label decides
+                  the pool. Immutable.
                 type: string
                 maxLength: 63
                 minLength: 1
@@ -86,26 +87,28 @@ spec:
                   message: 'spec.group is immutable: delete this claim and make a new one'
                   reason: FieldValueForbidden
               requestedAt:
-                description: When it was asked for.
+                description: When the machine was requested.
                 type: string
                 format: date-time
               deadlineAt:
-                description: When the boot must be done; absent = never, and a boot that never starts holds the
-                  slot for ever.
+                description: Deadline for the startup. Without a deadline, a startup that never begins blocks the
+                  slot indefinitely.
                 type: string
                 format: date-time
               expiresAt:
-                description: 'Until when the machine is wanted; absent = until somebody withdraws the claim. Only
-                  for claims by hand.
+                description: 'When the claim expires. Only allowed on Manual claims. If omitted, the claim lasts
+                  until it is deleted.
 
-                  Then the claim ends as if it was withdrawn: its pods leave, and its machine goes off. It can be
-                  moved while the
 
-                  claim lives; an instant that is over ends the claim at once.'
+                  On expiry the node is drained and the machine is powered off, as if the claim had been deleted.
+                  You can change the
+
+                  time while the claim is active. A time in the past ends the claim immediately.'
                 type: string
                 format: date-time
               maxNodeProvisionTime:
-                description: The pool's number at the time of asking, so that a change of the pool rewrites no history.
+                description: The pool's `maxNodeProvisionTime` when the claim was created. Later changes to the
+                  pool do not affect it.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -118,21 +121,20 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for
                     the default'''
               ttlSecondsAfterFinished:
-                description: How long the claim is kept after its end; at least 120.
+                description: Seconds for which the finished claim is kept. At least 120.
                 type: integer
                 format: int64
                 minimum: 120
                 maximum: 31536000
                 default: 3600
               drainTimeout:
-                description: 'How long pods may take to leave when this claim ends, in place of the pool''s `drain.timeout`;
-                  at most 24h. With
+                description: 'Overrides the pool''s `drain.timeout` when this claim ends. At most 24h.
 
-                  `0s` neither pods nor volumes are waited for: the node is cordoned, and its machine goes off with
-                  what runs there.
 
-                  It may be set while the node is drained; from then on the limit only gets shorter, and a longer
-                  one changes nothing.'
+                  With `0s`, the node is cordoned and the machine is powered off without waiting for pods or volumes.
+                  You can set this
+
+                  field during a drain, but only to shorten the drain. A longer value is then ignored.'
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
@@ -158,10 +160,10 @@ spec:
               reason: FieldValueForbidden
           status:
             type: object
-            description: Written by the claim recorder alone.
+            description: Observed state of a claim. Only the claim recorder writes it.
             properties:
               phase:
-                description: How far the request is; absent reads as pending.
+                description: Phase of the claim. An empty phase means pending.
                 type: string
                 enum:
                 - pending
@@ -170,7 +172,7 @@ spec:
                 - failed
                 - completed
               reason:
-                description: Why it is in this phase.
+                description: Why the claim is in this phase.
                 type: string
                 enum:
                 - StartupJobCreated
@@ -195,44 +197,45 @@ spec:
                 - Expired
                 - Abandoned
               message:
-                description: Why, in words.
+                description: Human-readable details.
                 type: string
                 maxLength: 32768
               attempt:
-                description: Which consecutive attempt this is; stamped once, on the first pass.
+                description: Number of this consecutive startup attempt. Set once, on the first reconcile.
                 type: integer
                 format: int64
               nodeName:
-                description: The Kubernetes node name that the boot was committed to.
+                description: Name of the Kubernetes node when the startup was committed.
                 type: string
                 maxLength: 253
               inheritedDebt:
-                description: A claim that this one superseded may have switched the machine on.
+                description: This claim replaced another one that may have powered the machine on, and inherits
+                  its pending shutdown.
                 type: boolean
               jobName:
-                description: The startup Job.
+                description: Name of the startup Job.
                 type: string
                 maxLength: 253
               shutdownAttempts:
-                description: Shutdown Jobs that did not switch the machine off; set to 0 by hand to try again at
-                  once.
+                description: Number of shutdown Jobs that failed to power off the machine. Set it to 0 to retry
+                  immediately.
                 type: integer
                 format: int64
                 minimum: 0
               lastShutdownAttemptAt:
-                description: When the last of them was counted.
+                description: When the last failed shutdown was counted.
                 type: string
                 format: date-time
               shutdownJobName:
-                description: The last shutdown Job.
+                description: Name of the last shutdown Job.
                 type: string
                 maxLength: 253
               startedAt:
-                description: When the boot was asked for.
+                description: When the startup began.
                 type: string
                 format: date-time
               powerRequestedAt:
-                description: 'When the startup Job was released: the machine is asked to start once per claim.'
+                description: When the startup Job was unsuspended. Power-on is requested only once per claim.
                 type: string
                 format: date-time
               readyAt:
@@ -244,34 +247,35 @@ spec:
                 type: string
                 format: date-time
               energy:
-                description: What the machine used for it, written with its end; absent if it never had the machine.
+                description: Energy used for the claim. Set when the claim ends. Absent if the claim never had the
+                  machine.
                 type: object
                 properties:
                   onSeconds:
-                    description: How long the machine was on for it.
+                    description: How long the machine was on for the claim.
                     type: integer
                     format: int64
                     minimum: 0
                   joules:
-                    description: Its energy; absent with neither a meter nor `watts.idle`.
+                    description: Energy used. Absent if the slot has neither a meter nor `watts.idle`.
                     type: integer
                     format: int64
                     minimum: 0
                   source:
-                    description: Where `joules` comes from.
+                    description: How `joules` was obtained.
                     type: string
                     enum:
                     - measured
                     - declared
                     - mixed
               conditions:
-                description: Conditions of the claim; see docs/reasons.
+                description: Conditions of the claim. See docs/reasons.
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -283,11 +287,11 @@ spec:
                       - 'False'
                       - Unknown
                     reason:
-                      description: Why, in one word that a program may match on.
+                      description: Machine-readable reason in CamelCase.
                       type: string
                       maxLength: 1024
                     message:
-                      description: Why, in words, with names and numbers.
+                      description: Human-readable details.
                       type: string
                       maxLength: 32768
                     lastTransitionTime:
@@ -295,7 +299,7 @@ spec:
                       type: string
                       format: date-time
                     observedGeneration:
-                      description: The generation of the spec that the condition is about.
+                      description: Generation of the spec that the condition describes.
                       type: integer
                       format: int64
                   required:
@@ -306,7 +310,7 @@ spec:
                 - type
                 maxItems: 32
               observedGeneration:
-                description: The generation of the spec that the status is about.
+                description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
         required:
@@ -317,15 +321,15 @@ spec:
     - name: Slot
       type: string
       jsonPath: .spec.slotRef.name
-      description: The slot whose machine is wanted.
+      description: The requested slot.
     - name: Phase
       type: string
       jsonPath: .status.phase
-      description: How far the request is.
+      description: Phase of the claim.
     - name: Attempt
       type: integer
       jsonPath: .status.attempt
-      description: Which consecutive attempt this is.
+      description: Number of this consecutive startup attempt.
     - name: Reason
       type: string
       jsonPath: .status.reason
@@ -333,15 +337,15 @@ spec:
     - name: Deadline
       type: string
       jsonPath: .spec.deadlineAt
-      description: When the boot must be done.
+      description: Deadline for the startup.
     - name: Withdrawn
       type: date
       jsonPath: .metadata.deletionTimestamp
-      description: Time since it was withdrawn.
+      description: Time since the claim was deleted.
     - name: Until
       type: string
       jsonPath: .spec.expiresAt
-      description: Until when the machine is wanted, if its claim ends by itself.
+      description: When the claim expires, if it has an expiry time.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
@@ -349,7 +353,7 @@ spec:
     - name: Call
       type: string
       jsonPath: .spec.call
-      description: Who asked.
+      description: Source of the claim.
       priority: 1
     - name: Node
       type: string
@@ -364,7 +368,7 @@ spec:
     - name: Message
       type: string
       jsonPath: .status.message
-      description: Why, in words.
+      description: Human-readable details.
       priority: 1
     selectableFields:
     - jsonPath: .spec.slotRef.name

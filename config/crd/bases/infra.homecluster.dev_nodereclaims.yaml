@@ -26,7 +26,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: The machine is in its owner's hands. Named exactly as its slot, so that there is at most one.
+        description: Takes a machine out of the cluster for its owner and leaves it on. Must have the same name
+          as its slot.
         x-kubernetes-validations:
         - rule: self.metadata.name == self.spec.slotRef.name
           message: 'metadata.name must equal spec.slotRef.name: there is one NodeReclaim per slot'
@@ -42,11 +43,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which machine, and why.
+            description: The reclaimed machine and the reason.
             type: object
             properties:
               slotRef:
-                description: The slot whose machine is taken back. Immutable.
+                description: The slot whose machine is reclaimed. Immutable.
                 type: object
                 properties:
                   name:
@@ -66,21 +67,21 @@ spec:
                   message: 'spec.slotRef is immutable: delete this NodeReclaim and make one named as the slot'
                   reason: FieldValueForbidden
               nodeUid:
-                description: uid of the node at the time of the request; with `requestedAt` the identity of the
-                  request.
+                description: UID of the node at the time of the request. Together with `requestedAt`, it identifies
+                  the request.
                 type: string
                 maxLength: 64
               reason:
-                description: Why, in the words of whoever took it back.
+                description: Human-readable reason for the reclaim.
                 type: string
                 maxLength: 1024
               requestedAt:
-                description: The instant that the machine's agent stated; its clock may be wrong, so it is compared
-                  for equality only.
+                description: Request time reported by the agent. The machine's clock may be wrong, so it is only
+                  compared for equality.
                 type: string
                 format: date-time
               source:
-                description: Agent, Manual or PowerButton.
+                description: 'What triggered the reclaim: Agent, Manual or PowerButton.'
                 type: string
                 enum:
                 - Agent
@@ -88,34 +89,34 @@ spec:
                 - PowerButton
                 default: Manual
               scheduledMachine:
-                description: The ScheduledMachine that the slot serves, if any.
+                description: Name of the slot's ScheduledMachine, if it has one.
                 type: string
                 maxLength: 253
             required:
             - slotRef
           status:
             type: object
-            description: How far the ejection got.
+            description: Progress of a reclaim.
             properties:
               phase:
-                description: Ejecting, Held or Returning.
+                description: 'Phase of the reclaim: Ejecting, Held or Returning.'
                 type: string
                 enum:
                 - Ejecting
                 - Held
                 - Returning
               nodeName:
-                description: The machine's Kubernetes node.
+                description: Name of the machine's Kubernetes node.
                 type: string
                 maxLength: 253
               conditions:
-                description: Conditions of the reclaim; see docs/reasons.
+                description: Conditions of the reclaim. See docs/reasons.
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -127,11 +128,11 @@ spec:
                       - 'False'
                       - Unknown
                     reason:
-                      description: Why, in one word that a program may match on.
+                      description: Machine-readable reason in CamelCase.
                       type: string
                       maxLength: 1024
                     message:
-                      description: Why, in words, with names and numbers.
+                      description: Human-readable details.
                       type: string
                       maxLength: 32768
                     lastTransitionTime:
@@ -139,7 +140,7 @@ spec:
                       type: string
                       format: date-time
                     observedGeneration:
-                      description: The generation of the spec that the condition is about.
+                      description: Generation of the spec that the condition describes.
                       type: integer
                       format: int64
                   required:
@@ -150,7 +151,7 @@ spec:
                 - type
                 maxItems: 32
               observedGeneration:
-                description: The generation of the spec that the status is about.
+                description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
         required:
@@ -161,15 +162,15 @@ spec:
     - name: Phase
       type: string
       jsonPath: .status.phase
-      description: How far the reclaim is.
+      description: Phase of the reclaim.
     - name: Source
       type: string
       jsonPath: .spec.source
-      description: Who took the machine back.
+      description: What triggered the reclaim.
     - name: Reason
       type: string
       jsonPath: .spec.reason
-      description: Why.
+      description: Why the machine was reclaimed.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp

@@ -26,8 +26,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: 'A slot: the configuration of one machine. What the machine''s kubelet registers is the core
-          `Node`.'
+        description: 'A slot: the configuration of one physical machine. Not the core `Node` that its kubelet registers.'
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 40
           message: 'metadata.name is longer than 40 characters: claims and Jobs are named after a slot, choose a
@@ -44,11 +43,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: The machine and how it is switched.
+            description: The machine and how to power it on and off.
             type: object
             properties:
               kubernetesNodeName:
-                description: Name that the machine's kubelet registers with. It cannot change while a claim is live.
+                description: Node name that the machine's kubelet registers. It cannot change while a claim is active.
                 type: string
                 maxLength: 253
                 minLength: 1
@@ -59,32 +58,34 @@ spec:
                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes
                     and dots, beginning and ending with a letter or digit'''
               power:
-                description: 'What switches the machine, by a driver: nobody has to write a script.'
+                description: Built-in power drivers that power the machine on and off without a script.
                 type: object
                 properties:
                   sleep:
-                    description: 'Switching off means suspend. `restart`: it restarts its kubelet on waking; `keepNode`:
-                      its Node stays.'
+                    description: 'Set if the shutdown suspends the machine.
+
+
+                      `restart`: it restarts its kubelet on resume. `keepNode`: keep its Node.'
                     type: string
                     enum:
                     - restart
                     - keepNode
                   ipmi:
-                    description: A BMC that speaks IPMI, for on and off.
+                    description: Power on and off through a BMC with IPMI.
                     type: object
                     properties:
                       hardAfterSeconds:
-                        description: 'Cut the machine if it is still on so long after it took the request to go.
-                          Absent: it is never cut.'
+                        description: 'Force power off if the machine is still on this long after a graceful shutdown
+                          request. Default: never.'
                         type: integer
                         format: int64
                         minimum: 10
                         maximum: 3600
                       hardIfNoSoft:
-                        description: Cut it at once if the device does not know how to ask.
+                        description: Force power off immediately if the device does not support graceful shutdown.
                         type: boolean
                       address:
-                        description: Name or address of the BMC.
+                        description: Host name or IP address of the BMC.
                         type: string
                         maxLength: 253
                         minLength: 1
@@ -95,14 +96,14 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an
                             IP address, without scheme, port or user'''
                       port:
-                        description: Its UDP port.
+                        description: UDP port of the BMC.
                         type: integer
                         format: int64
                         minimum: 1
                         maximum: 65535
                         default: 623
                       cipher:
-                        description: Cipher suite; by default 17, then 3.
+                        description: Cipher suite. By default 17 is tried, then 3.
                         type: integer
                         format: int64
                         x-kubernetes-validations:
@@ -124,21 +125,21 @@ spec:
                     - address
                     - secretName
                   redfish:
-                    description: A BMC that speaks Redfish, for on and off.
+                    description: Power on and off through a BMC with Redfish.
                     type: object
                     properties:
                       hardAfterSeconds:
-                        description: 'Cut the machine if it is still on so long after it took the request to go.
-                          Absent: it is never cut.'
+                        description: 'Force power off if the machine is still on this long after a graceful shutdown
+                          request. Default: never.'
                         type: integer
                         format: int64
                         minimum: 10
                         maximum: 3600
                       hardIfNoSoft:
-                        description: Cut it at once if the device does not know how to ask.
+                        description: Force power off immediately if the device does not support graceful shutdown.
                         type: boolean
                       address:
-                        description: Where the device answers, like `https://10.0.0.21`.
+                        description: URL of the device, for example `https://10.0.0.21`.
                         type: string
                         maxLength: 512
                         minLength: 8
@@ -151,7 +152,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST or
                             http://HOST'''
                       caSecretName:
-                        description: Secret whose `ca.crt` signed the device's certificate.
+                        description: Secret with the CA of the device's certificate in `ca.crt`.
                         type: string
                         maxLength: 253
                         minLength: 1
@@ -162,8 +163,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                             dashes and dots, beginning and ending with a letter or digit'''
                       certificateSha256:
-                        description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed
-                          itself.'
+                        description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed certificate.
                         type: string
                         maxLength: 1024
                         x-kubernetes-validations:
@@ -172,13 +172,13 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64 hexadecimal
                             digits without colons'''
                       insecureSkipVerify:
-                        description: '`true` takes any certificate: whoever is on the way can read the password.'
+                        description: Accept any certificate. An attacker on the network can then read the password.
                         type: boolean
                         x-kubernetes-validations:
                         - rule: self
                           message: 'false says nothing: name caSecretName or certificateSha256 instead'
                       system:
-                        description: Id of the system, where the BMC has several.
+                        description: ID of the system, if the BMC manages several.
                         type: string
                         maxLength: 256
                         minLength: 1
@@ -202,21 +202,21 @@ spec:
                       message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                         true; plain http has no certificate, and takes none'
                   proxmox:
-                    description: A virtual machine of Proxmox VE, for on and off.
+                    description: Power a Proxmox VE virtual machine on and off.
                     type: object
                     properties:
                       hardAfterSeconds:
-                        description: 'Cut the machine if it is still on so long after it took the request to go.
-                          Absent: it is never cut.'
+                        description: 'Force power off if the machine is still on this long after a graceful shutdown
+                          request. Default: never.'
                         type: integer
                         format: int64
                         minimum: 10
                         maximum: 3600
                       hardIfNoSoft:
-                        description: Cut it at once if the device does not know how to ask.
+                        description: Force power off immediately if the device does not support graceful shutdown.
                         type: boolean
                       address:
-                        description: Where the device answers, like `https://10.0.0.21`.
+                        description: URL of the device, for example `https://10.0.0.21`.
                         type: string
                         maxLength: 512
                         minLength: 8
@@ -229,7 +229,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST or
                             http://HOST'''
                       caSecretName:
-                        description: Secret whose `ca.crt` signed the device's certificate.
+                        description: Secret with the CA of the device's certificate in `ca.crt`.
                         type: string
                         maxLength: 253
                         minLength: 1
@@ -240,8 +240,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                             dashes and dots, beginning and ending with a letter or digit'''
                       certificateSha256:
-                        description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed
-                          itself.'
+                        description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed certificate.
                         type: string
                         maxLength: 1024
                         x-kubernetes-validations:
@@ -250,7 +249,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64 hexadecimal
                             digits without colons'''
                       insecureSkipVerify:
-                        description: '`true` takes any certificate: whoever is on the way can read the password.'
+                        description: Accept any certificate. An attacker on the network can then read the password.
                         type: boolean
                         x-kubernetes-validations:
                         - rule: self
@@ -261,7 +260,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                       vmid:
-                        description: Number of the virtual machine.
+                        description: ID of the virtual machine.
                         type: integer
                         format: int64
                         minimum: 100
@@ -288,24 +287,26 @@ spec:
                       message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                         true; plain http has no certificate, and takes none'
                   timeoutSeconds:
-                    description: How long switching may take, where one driver does both; by default 300.
+                    description: Timeout of a power operation if one driver handles both directions. Defaults to
+                      300.
                     type: integer
                     format: int64
                     minimum: 30
                     maximum: 3600
                   startup:
-                    description: What switches the machine on; instead of `startupPodSpec`.
+                    description: How to power the machine on. Alternative to `startupPodSpec`.
                     type: object
                     properties:
                       timeoutSeconds:
-                        description: How long switching may take. What exceeds 300 is added to the claim's deadline.
+                        description: Timeout of the power operation. Any time above 300 is added to the claim's
+                          deadline.
                         type: integer
                         format: int64
                         minimum: 30
                         maximum: 3600
                         default: 300
                       nodeSelector:
-                        description: 'Labels of the nodes that may run the Job: those that reach the device.'
+                        description: Labels of the nodes that may run the Job. Select nodes that can reach the device.
                         type: object
                         additionalProperties:
                           type: string
@@ -325,14 +326,13 @@ spec:
                             && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                             like example.com/rack'''
                       tolerations:
-                        description: Tolerations, besides those for control-plane nodes that every lifecycle pod
-                          has.
+                        description: Tolerations, in addition to the default ones for control plane nodes.
                         type: array
                         items:
                           type: object
                           properties:
                             key:
-                              description: The taint's key; none with operator Exists tolerates everything.
+                              description: Taint key. Omit it with operator Exists to tolerate all taints.
                               type: string
                               maxLength: 316
                               minLength: 1
@@ -343,13 +343,13 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                                   like example.com/gpu'''
                             operator:
-                              description: Exists, or Equal to compare `value` as well.
+                              description: Exists, or Equal to also compare `value`.
                               type: string
                               enum:
                               - Exists
                               - Equal
                             value:
-                              description: The taint's value.
+                              description: Taint value.
                               type: string
                               maxLength: 63
                               x-kubernetes-validations:
@@ -359,7 +359,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid label value: use letters,
                                   digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                             effect:
-                              description: The taint's effect; none for all.
+                              description: Taint effect. Omit it to match all effects.
                               type: string
                               enum:
                               - NoSchedule
@@ -387,11 +387,11 @@ spec:
                         x-kubernetes-list-type: atomic
                         maxItems: 32
                       wakeOnLan:
-                        description: A magic packet to its network card. Needs the component `wake-on-lan`.
+                        description: Send a Wake-on-LAN packet. Requires the `wake-on-lan` component.
                         type: object
                         properties:
                           mac:
-                            description: Hardware address of the machine's network card.
+                            description: MAC address of the machine's network card.
                             type: string
                             maxLength: 17
                             minLength: 17
@@ -401,7 +401,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a hardware address: write six pairs
                                 like 52:54:00:12:34:56'''
                           broadcast:
-                            description: Broadcast address to send to; by default that of the machine's own subnet.
+                            description: Broadcast address to send to. Defaults to that of the machine's subnet.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -412,15 +412,14 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or
                                 an IP address, without scheme, port or user'''
                           port:
-                            description: UDP port that the packet names.
+                            description: UDP destination port of the packet.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 65535
                             default: 9
                           secureOnSecretName:
-                            description: Secret whose `secureOn` is the card's password, six pairs like a hardware
-                              address.
+                            description: Secret with the SecureOn password in `secureOn`, formatted like a MAC address.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -431,14 +430,14 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, beginning and ending with a letter or digit'''
                           interface:
-                            description: Name of the interface to send from; by default every one that leads to
-                              the machine's network.
+                            description: Interface to send from. Defaults to every interface that leads to the machine's
+                              network.
                             type: string
                             maxLength: 15
                             minLength: 1
                           lan:
-                            description: Value of the label `infra.homecluster.dev/wake` on nodes that are on the
-                              machine's network.
+                            description: Value of the label `infra.homecluster.dev/wake` on the nodes in the machine's
+                              network.
                             type: string
                             maxLength: 63
                             minLength: 1
@@ -452,12 +451,12 @@ spec:
                         required:
                         - mac
                       ssh:
-                        description: 'A command on a host that switches the machine, like a hypervisor. Needs `otherHost:
-                          true`.'
+                        description: 'Run a command on a host that controls the machine, such as a hypervisor. Requires
+                          `otherHost: true`.'
                         type: object
                         properties:
                           host:
-                            description: Name or address of the machine.
+                            description: Host name or IP address.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -468,21 +467,20 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or
                                 an IP address, without scheme, port or user'''
                           port:
-                            description: Port of its SSH server.
+                            description: SSH port.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 65535
                             default: 22
                           user:
-                            description: Who logs in.
+                            description: User to log in as.
                             type: string
                             maxLength: 64
                             minLength: 1
                             default: root
                           secretName:
-                            description: Secret with the private key in `ssh-privatekey`, and its `passphrase` if
-                              it has one.
+                            description: Secret with the private key in `ssh-privatekey` and an optional `passphrase`.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -493,7 +491,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, beginning and ending with a letter or digit'''
                           hostKey:
-                            description: 'The host''s public key: nothing is said to another one.'
+                            description: Public key of the host. The connection is rejected if the key differs.
                             type: string
                             maxLength: 2048
                             minLength: 16
@@ -504,12 +502,12 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a public key: copy the line that `homelab-autoscaler
                                 power hostkey HOST` prints'''
                           command:
-                            description: What is run; by default the system is powered off.
+                            description: Command to run. Defaults to powering off the system.
                             type: string
                             maxLength: 4096
                           otherHost:
-                            description: 'The host is not the machine but one that switches it, like a hypervisor:
-                              the command''s success is the proof.'
+                            description: The host controls the machine, as a hypervisor does. A successful command
+                              then confirms the operation.
                             type: boolean
                         required:
                         - host
@@ -521,7 +519,7 @@ spec:
                           message: 'otherHost needs a command: the default one would switch that host off'
                           fieldPath: .command
                       ipmi:
-                        description: A BMC that speaks IPMI.
+                        description: Use a BMC with IPMI.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -564,7 +562,7 @@ spec:
                         - address
                         - secretName
                       redfish:
-                        description: A BMC that speaks Redfish.
+                        description: Use a BMC with Redfish.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -626,21 +624,22 @@ spec:
                           message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                             true; plain http has no certificate, and takes none'
                       plug:
-                        description: A plug, for a machine that starts when its power comes back.
+                        description: Use a smart plug. The machine must boot when power is restored.
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Cut only when the machine draws less than this in every reading of 30 seconds.
-                              Needed for switching off.
+                            description: Power off only after every reading for 30 seconds is below this value.
+                              Required unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Cut whatever the machine draws. Files that are being written may be lost.
+                            description: Power off regardless of power draw. Files that are being written may be
+                              lost.
                             type: boolean
                           address:
-                            description: Where the device answers, like `https://10.0.0.21`.
+                            description: URL of the device, for example `https://10.0.0.21`.
                             type: string
                             maxLength: 512
                             minLength: 8
@@ -653,7 +652,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST
                                 or http://HOST'''
                           caSecretName:
-                            description: Secret whose `ca.crt` signed the device's certificate.
+                            description: Secret with the CA of the device's certificate in `ca.crt`.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -664,8 +663,8 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, beginning and ending with a letter or digit'''
                           certificateSha256:
-                            description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed
-                              itself.'
+                            description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed
+                              certificate.
                             type: string
                             maxLength: 1024
                             x-kubernetes-validations:
@@ -675,37 +674,37 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64
                                 hexadecimal digits without colons'''
                           insecureSkipVerify:
-                            description: '`true` takes any certificate: whoever is on the way can read the password.'
+                            description: Accept any certificate. An attacker on the network can then read the password.
                             type: boolean
                             x-kubernetes-validations:
                             - rule: self
                               message: 'false says nothing: name caSecretName or certificateSha256 instead'
                           kind:
-                            description: What answers at the address.
+                            description: API of the device.
                             type: string
                             enum:
                             - shelly
                             - tasmota
                             - homeassistant
                           entity:
-                            description: The switch in Home Assistant, like `switch.rack_1`; elsewhere the number
-                              of the relay, by default the first.
+                            description: 'Home Assistant switch, for example `switch.rack_1`. For other kinds, the
+                              relay number (default: the first).'
                             type: string
                             maxLength: 255
                             minLength: 1
                           powerEntity:
-                            description: Home Assistant's sensor of the watts, like `sensor.rack_1_power`.
+                            description: Home Assistant power sensor, for example `sensor.rack_1_power`.
                             type: string
                             maxLength: 255
                             minLength: 1
                           energyEntity:
-                            description: Its sensor of the meter's total, like `sensor.rack_1_energy`.
+                            description: Home Assistant total energy sensor, for example `sensor.rack_1_energy`.
                             type: string
                             maxLength: 255
                             minLength: 1
                           secretName:
-                            description: Secret with `password`, and `username` if that is not admin; for Home Assistant
-                              with `token`.
+                            description: 'Secret with `password` and an optional `username` (default: admin). For
+                              Home Assistant, with `token`.'
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -728,21 +727,22 @@ spec:
                         - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                           message: homeassistant needs entity and secretName
                       mqtt:
-                        description: A plug behind an MQTT broker.
+                        description: Use a smart plug through an MQTT broker.
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Cut only when the machine draws less than this in every reading of 30 seconds.
-                              Needed for switching off.
+                            description: Power off only after every reading for 30 seconds is below this value.
+                              Required unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Cut whatever the machine draws. Files that are being written may be lost.
+                            description: Power off regardless of power draw. Files that are being written may be
+                              lost.
                             type: boolean
                           broker:
-                            description: Where the broker is, like `mqtts://10.0.0.5:8883`.
+                            description: URL of the broker, for example `mqtts://10.0.0.5:8883`.
                             type: string
                             maxLength: 512
                             minLength: 8
@@ -766,8 +766,8 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, beginning and ending with a letter or digit'''
                           caSecretName:
-                            description: Secret whose `ca.crt` signed the broker's certificate; by default the system's
-                              authorities.
+                            description: Secret with the CA of the broker's certificate in `ca.crt`. Defaults to
+                              the system CAs.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -778,46 +778,46 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, beginning and ending with a letter or digit'''
                           commandTopic:
-                            description: Where the command is published, like `zigbee2mqtt/rack-1/set`.
+                            description: Topic for commands, for example `zigbee2mqtt/rack-1/set`.
                             type: string
                             maxLength: 512
                             minLength: 1
                           stateTopic:
-                            description: Where the plug tells its state, like `zigbee2mqtt/rack-1`.
+                            description: Topic on which the plug reports its state, for example `zigbee2mqtt/rack-1`.
                             type: string
                             maxLength: 512
                             minLength: 1
                           queryTopic:
-                            description: Where the plug is asked for its state, like `zigbee2mqtt/rack-1/get`; by
-                              default nobody asks.
+                            description: Topic for state queries, for example `zigbee2mqtt/rack-1/get`. By default
+                              no query is sent.
                             type: string
                             maxLength: 512
                             minLength: 1
                           queryPayload:
-                            description: What asks it; the default is for Zigbee2MQTT.
+                            description: Payload of a state query. The default works for Zigbee2MQTT.
                             type: string
                             maxLength: 512
                             default: '{"state": "", "power": ""}'
                           onPayload:
-                            description: What switches on.
+                            description: Payload that powers on.
                             type: string
                             maxLength: 512
                             minLength: 1
                             default: 'ON'
                           offPayload:
-                            description: What switches off.
+                            description: Payload that powers off.
                             type: string
                             maxLength: 512
                             minLength: 1
                             default: 'OFF'
                           stateField:
-                            description: Field of the state's JSON that says on or off, dots between levels; ""
-                              if the text alone says it.
+                            description: Dotted path to the on/off value in the state JSON. Use "" if the payload
+                              is plain text.
                             type: string
                             maxLength: 256
                             default: state
                           powerField:
-                            description: Field of the state's JSON with the watts, dots between levels.
+                            description: Dotted path to the power in watts in the state JSON.
                             type: string
                             maxLength: 256
                             default: power
@@ -829,7 +829,7 @@ spec:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                       proxmox:
-                        description: A virtual machine of Proxmox VE.
+                        description: Use a Proxmox VE virtual machine.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -898,21 +898,22 @@ spec:
                           message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                             true; plain http has no certificate, and takes none'
                       snmp:
-                        description: An outlet of a power distribution unit.
+                        description: Use a PDU outlet over SNMP.
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Cut only when the machine draws less than this in every reading of 30 seconds.
-                              Needed for switching off.
+                            description: Power off only after every reading for 30 seconds is below this value.
+                              Required unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Cut whatever the machine draws. Files that are being written may be lost.
+                            description: Power off regardless of power draw. Files that are being written may be
+                              lost.
                             type: boolean
                           address:
-                            description: Name or address of the unit.
+                            description: Host name or IP address of the PDU.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -923,20 +924,20 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or
                                 an IP address, without scheme, port or user'''
                           port:
-                            description: Its UDP port.
+                            description: UDP port of the PDU.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 65535
                             default: 161
                           outlet:
-                            description: Number of the outlet.
+                            description: Outlet number.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           profile:
-                            description: Its make.
+                            description: Vendor of the PDU.
                             type: string
                             enum:
                             - apc
@@ -945,8 +946,8 @@ spec:
                             - raritan
                             default: apc
                           secretName:
-                            description: Secret with `community` (version 2c), or with `username`, `authPassword`
-                              and `privPassword` (version 3).
+                            description: Secret with `community` (SNMP v2c), or with `username`, `authPassword`
+                              and `privPassword` (SNMP v3).
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -964,12 +965,11 @@ spec:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                       after:
-                        description: 'A step of one''s own that runs when the machine was switched on: tell Home
-                          Assistant.'
+                        description: Custom container that runs after power-on, for example to notify Home Assistant.
                         type: object
                         properties:
                           image:
-                            description: The container's image.
+                            description: Container image.
                             type: string
                             maxLength: 512
                             minLength: 1
@@ -978,7 +978,7 @@ spec:
                               message: 'not an image: use no spaces'
                               messageExpression: '''"'' + self + ''" is not an image: use no spaces'''
                           command:
-                            description: The command, instead of the image's entrypoint.
+                            description: Command that replaces the image's entrypoint.
                             type: array
                             items:
                               type: string
@@ -994,7 +994,7 @@ spec:
                             x-kubernetes-list-type: atomic
                             maxItems: 128
                           env:
-                            description: Environment variables; secrets belong into `volumes`.
+                            description: Environment variables. Use `volumes` for secrets.
                             type: array
                             items:
                               type: object
@@ -1005,7 +1005,7 @@ spec:
                                   maxLength: 128
                                   minLength: 1
                                 value:
-                                  description: Its value, as it is.
+                                  description: Literal value of the variable.
                                   type: string
                                   maxLength: 32768
                               required:
@@ -1037,7 +1037,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                       digits and dashes, beginning and ending with a letter or digit'''
                                 mountPath:
-                                  description: Where its files appear, read-only.
+                                  description: Path of the read-only mount.
                                   type: string
                                   maxLength: 512
                                   minLength: 2
@@ -1047,7 +1047,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a path to mount at: begin with
                                       / and use no colon'''
                                 secretName:
-                                  description: The Secret to mount, in the slot's namespace.
+                                  description: Secret to mount, in the slot's namespace.
                                   type: string
                                   maxLength: 253
                                   minLength: 1
@@ -1058,7 +1058,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                       digits, dashes and dots, beginning and ending with a letter or digit'''
                                 configMapName:
-                                  description: The ConfigMap to mount, in the slot's namespace.
+                                  description: ConfigMap to mount, in the slot's namespace.
                                   type: string
                                   maxLength: 253
                                   minLength: 1
@@ -1104,18 +1104,19 @@ spec:
                         after out'
                       fieldPath: .after
                   shutdown:
-                    description: What switches the machine off; instead of `shutdownPodSpec`.
+                    description: How to power the machine off. Alternative to `shutdownPodSpec`.
                     type: object
                     properties:
                       timeoutSeconds:
-                        description: How long switching may take. What exceeds 300 is added to the claim's deadline.
+                        description: Timeout of the power operation. Any time above 300 is added to the claim's
+                          deadline.
                         type: integer
                         format: int64
                         minimum: 30
                         maximum: 3600
                         default: 300
                       nodeSelector:
-                        description: 'Labels of the nodes that may run the Job: those that reach the device.'
+                        description: Labels of the nodes that may run the Job. Select nodes that can reach the device.
                         type: object
                         additionalProperties:
                           type: string
@@ -1135,14 +1136,13 @@ spec:
                             && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                             like example.com/rack'''
                       tolerations:
-                        description: Tolerations, besides those for control-plane nodes that every lifecycle pod
-                          has.
+                        description: Tolerations, in addition to the default ones for control plane nodes.
                         type: array
                         items:
                           type: object
                           properties:
                             key:
-                              description: The taint's key; none with operator Exists tolerates everything.
+                              description: Taint key. Omit it with operator Exists to tolerate all taints.
                               type: string
                               maxLength: 316
                               minLength: 1
@@ -1153,13 +1153,13 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                                   like example.com/gpu'''
                             operator:
-                              description: Exists, or Equal to compare `value` as well.
+                              description: Exists, or Equal to also compare `value`.
                               type: string
                               enum:
                               - Exists
                               - Equal
                             value:
-                              description: The taint's value.
+                              description: Taint value.
                               type: string
                               maxLength: 63
                               x-kubernetes-validations:
@@ -1169,7 +1169,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid label value: use letters,
                                   digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                             effect:
-                              description: The taint's effect; none for all.
+                              description: Taint effect. Omit it to match all effects.
                               type: string
                               enum:
                               - NoSchedule
@@ -1197,7 +1197,7 @@ spec:
                         x-kubernetes-list-type: atomic
                         maxItems: 32
                       ssh:
-                        description: A command over SSH; by default the system is powered off.
+                        description: Run a command over SSH. The default command powers off the system.
                         type: object
                         properties:
                           host:
@@ -1250,7 +1250,7 @@ spec:
                           message: 'otherHost needs a command: the default one would switch that host off'
                           fieldPath: .command
                       ipmi:
-                        description: A BMC that speaks IPMI.
+                        description: Use a BMC with IPMI.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -1293,7 +1293,7 @@ spec:
                         - address
                         - secretName
                       redfish:
-                        description: A BMC that speaks Redfish.
+                        description: Use a BMC with Redfish.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -1355,7 +1355,7 @@ spec:
                           message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                             true; plain http has no certificate, and takes none'
                       plug:
-                        description: A plug, which cuts the machine.
+                        description: Remove power with a smart plug.
                         type: object
                         properties:
                           idleBelowWatts:
@@ -1435,7 +1435,7 @@ spec:
                         - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                           message: homeassistant needs entity and secretName
                       mqtt:
-                        description: A plug behind an MQTT broker, which cuts the machine.
+                        description: Remove power with a smart plug through an MQTT broker.
                         type: object
                         properties:
                           idleBelowWatts:
@@ -1514,7 +1514,7 @@ spec:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                       proxmox:
-                        description: A virtual machine of Proxmox VE.
+                        description: Use a Proxmox VE virtual machine.
                         type: object
                         properties:
                           hardAfterSeconds:
@@ -1583,12 +1583,12 @@ spec:
                           message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                             true; plain http has no certificate, and takes none'
                       talos:
-                        description: The Machine API of Talos Linux.
+                        description: Use the Talos Linux Machine API.
                         type: object
                         properties:
                           endpoints:
-                            description: Machines that pass the call on, like control planes; by default the node
-                              itself.
+                            description: Talos endpoints that proxy the call, such as control plane nodes. Defaults
+                              to the node itself.
                             type: array
                             items:
                               type: string
@@ -1603,7 +1603,7 @@ spec:
                             x-kubernetes-list-type: atomic
                             maxItems: 8
                           node:
-                            description: Name or address of the machine.
+                            description: Host name or IP address of the machine.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -1614,8 +1614,8 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or
                                 an IP address, without scheme, port or user'''
                           secretName:
-                            description: Secret with `ca.crt`, `tls.crt` and `tls.key` of a talosconfig with the
-                              role os:operator.
+                            description: Secret with `ca.crt`, `tls.crt` and `tls.key` from a talosconfig with the
+                              os:operator role.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -1629,7 +1629,7 @@ spec:
                         - node
                         - secretName
                       snmp:
-                        description: An outlet of a power distribution unit, which cuts the machine.
+                        description: Remove power at a PDU outlet over SNMP.
                         type: object
                         properties:
                           idleBelowWatts:
@@ -1682,14 +1682,14 @@ spec:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                       sequence:
-                        description: Steps in their order, like `ssh` and then `plug`. A step whose end holds already
-                          is skipped.
+                        description: Steps to run in order, for example `ssh` and then `plug`. A step is skipped
+                          if its result already holds.
                         type: array
                         items:
                           type: object
                           properties:
                             ssh:
-                              description: A command over SSH.
+                              description: Run a command over SSH.
                               type: object
                               properties:
                                 host:
@@ -1742,7 +1742,7 @@ spec:
                                 message: 'otherHost needs a command: the default one would switch that host off'
                                 fieldPath: .command
                             ipmi:
-                              description: A BMC that speaks IPMI.
+                              description: Use a BMC with IPMI.
                               type: object
                               properties:
                                 hardAfterSeconds:
@@ -1785,7 +1785,7 @@ spec:
                               - address
                               - secretName
                             redfish:
-                              description: A BMC that speaks Redfish.
+                              description: Use a BMC with Redfish.
                               type: object
                               properties:
                                 hardAfterSeconds:
@@ -1847,7 +1847,7 @@ spec:
                                 message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                                   true; plain http has no certificate, and takes none'
                             plug:
-                              description: A plug.
+                              description: Use a smart plug.
                               type: object
                               properties:
                                 idleBelowWatts:
@@ -1927,7 +1927,7 @@ spec:
                               - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                                 message: homeassistant needs entity and secretName
                             mqtt:
-                              description: A plug behind an MQTT broker.
+                              description: Use a smart plug through an MQTT broker.
                               type: object
                               properties:
                                 idleBelowWatts:
@@ -2006,7 +2006,7 @@ spec:
                               - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                                 message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                             proxmox:
-                              description: A virtual machine of Proxmox VE.
+                              description: Use a Proxmox VE virtual machine.
                               type: object
                               properties:
                                 hardAfterSeconds:
@@ -2075,7 +2075,7 @@ spec:
                                 message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                                   true; plain http has no certificate, and takes none'
                             talos:
-                              description: The Machine API of Talos Linux.
+                              description: Use the Talos Linux Machine API.
                               type: object
                               properties:
                                 endpoints:
@@ -2112,7 +2112,7 @@ spec:
                               - node
                               - secretName
                             snmp:
-                              description: An outlet of a power distribution unit.
+                              description: Use a PDU outlet over SNMP.
                               type: object
                               properties:
                                 idleBelowWatts:
@@ -2165,7 +2165,7 @@ spec:
                               - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                                 message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                             thenWaitSeconds:
-                              description: Pause before the next step.
+                              description: Delay before the next step.
                               type: integer
                               format: int64
                               minimum: 0
@@ -2193,12 +2193,11 @@ spec:
                         minItems: 2
                         maxItems: 4
                       before:
-                        description: 'A step of one''s own that runs before the driver switches: unmount, tell Home
-                          Assistant.'
+                        description: Custom container that runs before the driver, for example to unmount a volume.
                         type: object
                         properties:
                           image:
-                            description: The container's image.
+                            description: Container image.
                             type: string
                             maxLength: 512
                             minLength: 1
@@ -2207,7 +2206,7 @@ spec:
                               message: 'not an image: use no spaces'
                               messageExpression: '''"'' + self + ''" is not an image: use no spaces'''
                           command:
-                            description: The command, instead of the image's entrypoint.
+                            description: Command that replaces the image's entrypoint.
                             type: array
                             items:
                               type: string
@@ -2223,7 +2222,7 @@ spec:
                             x-kubernetes-list-type: atomic
                             maxItems: 128
                           env:
-                            description: Environment variables; secrets belong into `volumes`.
+                            description: Environment variables. Use `volumes` for secrets.
                             type: array
                             items:
                               type: object
@@ -2234,7 +2233,7 @@ spec:
                                   maxLength: 128
                                   minLength: 1
                                 value:
-                                  description: Its value, as it is.
+                                  description: Literal value of the variable.
                                   type: string
                                   maxLength: 32768
                               required:
@@ -2266,7 +2265,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                       digits and dashes, beginning and ending with a letter or digit'''
                                 mountPath:
-                                  description: Where its files appear, read-only.
+                                  description: Path of the read-only mount.
                                   type: string
                                   maxLength: 512
                                   minLength: 2
@@ -2276,7 +2275,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a path to mount at: begin with
                                       / and use no colon'''
                                 secretName:
-                                  description: The Secret to mount, in the slot's namespace.
+                                  description: Secret to mount, in the slot's namespace.
                                   type: string
                                   maxLength: 253
                                   minLength: 1
@@ -2287,7 +2286,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                       digits, dashes and dots, beginning and ending with a letter or digit'''
                                 configMapName:
-                                  description: The ConfigMap to mount, in the slot's namespace.
+                                  description: ConfigMap to mount, in the slot's namespace.
                                   type: string
                                   maxLength: 253
                                   minLength: 1
@@ -2373,11 +2372,11 @@ spec:
                     hardAfterSeconds'
                   fieldPath: .sleep
               startupPodSpec:
-                description: What switches the machine on, by a script of one's own.
+                description: Custom pod that powers the machine on.
                 type: object
                 properties:
                   image:
-                    description: The container's image.
+                    description: Container image.
                     type: string
                     maxLength: 512
                     minLength: 1
@@ -2386,7 +2385,7 @@ spec:
                       message: 'not an image: use no spaces'
                       messageExpression: '''"'' + self + ''" is not an image: use no spaces'''
                   command:
-                    description: The command, instead of the image's entrypoint.
+                    description: Command that replaces the image's entrypoint.
                     type: array
                     items:
                       type: string
@@ -2402,7 +2401,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 128
                   env:
-                    description: Environment variables; secrets belong into `volumes`.
+                    description: Environment variables. Use `volumes` for secrets.
                     type: array
                     items:
                       type: object
@@ -2413,7 +2412,7 @@ spec:
                           maxLength: 128
                           minLength: 1
                         value:
-                          description: Its value, as it is.
+                          description: Literal value of the variable.
                           type: string
                           maxLength: 32768
                       required:
@@ -2445,7 +2444,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits and dashes, beginning and ending with a letter or digit'''
                         mountPath:
-                          description: Where its files appear, read-only.
+                          description: Path of the read-only mount.
                           type: string
                           maxLength: 512
                           minLength: 2
@@ -2455,7 +2454,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a path to mount at: begin with / and use
                               no colon'''
                         secretName:
-                          description: The Secret to mount, in the slot's namespace.
+                          description: Secret to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -2466,7 +2465,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits, dashes and dots, beginning and ending with a letter or digit'''
                         configMapName:
-                          description: The ConfigMap to mount, in the slot's namespace.
+                          description: ConfigMap to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -2492,11 +2491,13 @@ spec:
                     - rule: self.all(one, self.exists_one(other, other.mountPath == one.mountPath))
                       message: 'two volumes have the same mountPath: choose another one for one of them'
                   serviceAccount:
-                    description: 'Service account of the pod; by default one without rights and without a token.
-                      The token of another one is
+                    description: 'ServiceAccount of the pod.
 
-                      mounted if the manager is started with `--allowed-service-account` for it, for the time that
-                      the script has.'
+
+                      The default one has no permissions and no token. Another one gets a token for the duration
+                      of the script if the
+
+                      manager runs with `--allowed-service-account` for it.'
                     type: string
                     maxLength: 253
                     minLength: 1
@@ -2507,15 +2508,14 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, beginning and ending with a letter or digit'''
                   ttlSecondsAfterFinished:
-                    description: How long the finished Job is kept; at least 600, so that it outlives a restart
-                      of the manager.
+                    description: Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.
                     type: integer
                     format: int64
                     minimum: 600
                     maximum: 604800
                     default: 600
                   timeoutSeconds:
-                    description: How long the command may take. What exceeds 300 is added to the claim's deadline.
+                    description: Timeout of the command. Any time above 300 is added to the claim's deadline.
                     type: integer
                     format: int64
                     minimum: 1
@@ -2542,13 +2542,13 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   tolerations:
-                    description: Tolerations, besides those for control-plane nodes that every lifecycle pod has.
+                    description: Tolerations, in addition to the default ones for control plane nodes.
                     type: array
                     items:
                       type: object
                       properties:
                         key:
-                          description: The taint's key; none with operator Exists tolerates everything.
+                          description: Taint key. Omit it with operator Exists to tolerate all taints.
                           type: string
                           maxLength: 316
                           minLength: 1
@@ -2559,13 +2559,13 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                               like example.com/gpu'''
                         operator:
-                          description: Exists, or Equal to compare `value` as well.
+                          description: Exists, or Equal to also compare `value`.
                           type: string
                           enum:
                           - Exists
                           - Equal
                         value:
-                          description: The taint's value.
+                          description: Taint value.
                           type: string
                           maxLength: 63
                           x-kubernetes-validations:
@@ -2575,7 +2575,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                               dashes, dots and underscores, beginning and ending with a letter or digit'''
                         effect:
-                          description: The taint's effect; none for all.
+                          description: Taint effect. Omit it to match all effects.
                           type: string
                           enum:
                           - NoSchedule
@@ -2603,12 +2603,12 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
-                      as request and limit.'
+                    description: Requests and limits. Defaults to a request of 10m CPU and a request and limit of
+                      256Mi memory.
                     type: object
                     properties:
                       requests:
-                        description: What the container is promised. Devices and huge pages need an equal limit.
+                        description: Resource requests. Devices and huge pages need an equal limit.
                         type: object
                         additionalProperties:
                           type: string
@@ -2655,7 +2655,7 @@ spec:
                             && quantity(self[key]).asInteger() % quantity(key.substring(10)).asInteger() == 0)))[0]]
                             + ''" is no multiple of the size of a page: huge pages come whole'''
                       limits:
-                        description: What the container may use at most.
+                        description: Resource limits.
                         type: object
                         additionalProperties:
                           type: string
@@ -2746,11 +2746,11 @@ spec:
                   message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                     instead'
               shutdownPodSpec:
-                description: What switches the machine off, by a script of one's own.
+                description: Custom pod that powers the machine off.
                 type: object
                 properties:
                   image:
-                    description: The container's image.
+                    description: Container image.
                     type: string
                     maxLength: 512
                     minLength: 1
@@ -2759,7 +2759,7 @@ spec:
                       message: 'not an image: use no spaces'
                       messageExpression: '''"'' + self + ''" is not an image: use no spaces'''
                   command:
-                    description: The command, instead of the image's entrypoint.
+                    description: Command that replaces the image's entrypoint.
                     type: array
                     items:
                       type: string
@@ -2775,7 +2775,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 128
                   env:
-                    description: Environment variables; secrets belong into `volumes`.
+                    description: Environment variables. Use `volumes` for secrets.
                     type: array
                     items:
                       type: object
@@ -2786,7 +2786,7 @@ spec:
                           maxLength: 128
                           minLength: 1
                         value:
-                          description: Its value, as it is.
+                          description: Literal value of the variable.
                           type: string
                           maxLength: 32768
                       required:
@@ -2818,7 +2818,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits and dashes, beginning and ending with a letter or digit'''
                         mountPath:
-                          description: Where its files appear, read-only.
+                          description: Path of the read-only mount.
                           type: string
                           maxLength: 512
                           minLength: 2
@@ -2828,7 +2828,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a path to mount at: begin with / and use
                               no colon'''
                         secretName:
-                          description: The Secret to mount, in the slot's namespace.
+                          description: Secret to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -2839,7 +2839,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits, dashes and dots, beginning and ending with a letter or digit'''
                         configMapName:
-                          description: The ConfigMap to mount, in the slot's namespace.
+                          description: ConfigMap to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -2865,11 +2865,13 @@ spec:
                     - rule: self.all(one, self.exists_one(other, other.mountPath == one.mountPath))
                       message: 'two volumes have the same mountPath: choose another one for one of them'
                   serviceAccount:
-                    description: 'Service account of the pod; by default one without rights and without a token.
-                      The token of another one is
+                    description: 'ServiceAccount of the pod.
 
-                      mounted if the manager is started with `--allowed-service-account` for it, for the time that
-                      the script has.'
+
+                      The default one has no permissions and no token. Another one gets a token for the duration
+                      of the script if the
+
+                      manager runs with `--allowed-service-account` for it.'
                     type: string
                     maxLength: 253
                     minLength: 1
@@ -2880,15 +2882,14 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, beginning and ending with a letter or digit'''
                   ttlSecondsAfterFinished:
-                    description: How long the finished Job is kept; at least 600, so that it outlives a restart
-                      of the manager.
+                    description: Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.
                     type: integer
                     format: int64
                     minimum: 600
                     maximum: 604800
                     default: 600
                   timeoutSeconds:
-                    description: How long the command may take. What exceeds 300 is added to the claim's deadline.
+                    description: Timeout of the command. Any time above 300 is added to the claim's deadline.
                     type: integer
                     format: int64
                     minimum: 1
@@ -2915,13 +2916,13 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   tolerations:
-                    description: Tolerations, besides those for control-plane nodes that every lifecycle pod has.
+                    description: Tolerations, in addition to the default ones for control plane nodes.
                     type: array
                     items:
                       type: object
                       properties:
                         key:
-                          description: The taint's key; none with operator Exists tolerates everything.
+                          description: Taint key. Omit it with operator Exists to tolerate all taints.
                           type: string
                           maxLength: 316
                           minLength: 1
@@ -2932,13 +2933,13 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                               like example.com/gpu'''
                         operator:
-                          description: Exists, or Equal to compare `value` as well.
+                          description: Exists, or Equal to also compare `value`.
                           type: string
                           enum:
                           - Exists
                           - Equal
                         value:
-                          description: The taint's value.
+                          description: Taint value.
                           type: string
                           maxLength: 63
                           x-kubernetes-validations:
@@ -2948,7 +2949,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                               dashes, dots and underscores, beginning and ending with a letter or digit'''
                         effect:
-                          description: The taint's effect; none for all.
+                          description: Taint effect. Omit it to match all effects.
                           type: string
                           enum:
                           - NoSchedule
@@ -2976,12 +2977,12 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
-                      as request and limit.'
+                    description: Requests and limits. Defaults to a request of 10m CPU and a request and limit of
+                      256Mi memory.
                     type: object
                     properties:
                       requests:
-                        description: What the container is promised. Devices and huge pages need an equal limit.
+                        description: Resource requests. Devices and huge pages need an equal limit.
                         type: object
                         additionalProperties:
                           type: string
@@ -3028,7 +3029,7 @@ spec:
                             && quantity(self[key]).asInteger() % quantity(key.substring(10)).asInteger() == 0)))[0]]
                             + ''" is no multiple of the size of a page: huge pages come whole'''
                       limits:
-                        description: What the container may use at most.
+                        description: Resource limits.
                         type: object
                         additionalProperties:
                           type: string
@@ -3119,12 +3120,11 @@ spec:
                   message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                     instead'
               reclaimPodSpec:
-                description: What makes the machine leave the cluster and keep running, when its owner takes it
-                  back.
+                description: Custom pod that makes a reclaimed machine leave the cluster without powering it off.
                 type: object
                 properties:
                   image:
-                    description: The container's image.
+                    description: Container image.
                     type: string
                     maxLength: 512
                     minLength: 1
@@ -3133,7 +3133,7 @@ spec:
                       message: 'not an image: use no spaces'
                       messageExpression: '''"'' + self + ''" is not an image: use no spaces'''
                   command:
-                    description: The command, instead of the image's entrypoint.
+                    description: Command that replaces the image's entrypoint.
                     type: array
                     items:
                       type: string
@@ -3149,7 +3149,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 128
                   env:
-                    description: Environment variables; secrets belong into `volumes`.
+                    description: Environment variables. Use `volumes` for secrets.
                     type: array
                     items:
                       type: object
@@ -3160,7 +3160,7 @@ spec:
                           maxLength: 128
                           minLength: 1
                         value:
-                          description: Its value, as it is.
+                          description: Literal value of the variable.
                           type: string
                           maxLength: 32768
                       required:
@@ -3192,7 +3192,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits and dashes, beginning and ending with a letter or digit'''
                         mountPath:
-                          description: Where its files appear, read-only.
+                          description: Path of the read-only mount.
                           type: string
                           maxLength: 512
                           minLength: 2
@@ -3202,7 +3202,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a path to mount at: begin with / and use
                               no colon'''
                         secretName:
-                          description: The Secret to mount, in the slot's namespace.
+                          description: Secret to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -3213,7 +3213,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                               digits, dashes and dots, beginning and ending with a letter or digit'''
                         configMapName:
-                          description: The ConfigMap to mount, in the slot's namespace.
+                          description: ConfigMap to mount, in the slot's namespace.
                           type: string
                           maxLength: 253
                           minLength: 1
@@ -3239,11 +3239,13 @@ spec:
                     - rule: self.all(one, self.exists_one(other, other.mountPath == one.mountPath))
                       message: 'two volumes have the same mountPath: choose another one for one of them'
                   serviceAccount:
-                    description: 'Service account of the pod; by default one without rights and without a token.
-                      The token of another one is
+                    description: 'ServiceAccount of the pod.
 
-                      mounted if the manager is started with `--allowed-service-account` for it, for the time that
-                      the script has.'
+
+                      The default one has no permissions and no token. Another one gets a token for the duration
+                      of the script if the
+
+                      manager runs with `--allowed-service-account` for it.'
                     type: string
                     maxLength: 253
                     minLength: 1
@@ -3254,15 +3256,14 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, beginning and ending with a letter or digit'''
                   ttlSecondsAfterFinished:
-                    description: How long the finished Job is kept; at least 600, so that it outlives a restart
-                      of the manager.
+                    description: Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.
                     type: integer
                     format: int64
                     minimum: 600
                     maximum: 604800
                     default: 600
                   timeoutSeconds:
-                    description: How long the command may take. What exceeds 300 is added to the claim's deadline.
+                    description: Timeout of the command. Any time above 300 is added to the claim's deadline.
                     type: integer
                     format: int64
                     minimum: 1
@@ -3289,13 +3290,13 @@ spec:
                         && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                         like example.com/rack'''
                   tolerations:
-                    description: Tolerations, besides those for control-plane nodes that every lifecycle pod has.
+                    description: Tolerations, in addition to the default ones for control plane nodes.
                     type: array
                     items:
                       type: object
                       properties:
                         key:
-                          description: The taint's key; none with operator Exists tolerates everything.
+                          description: Taint key. Omit it with operator Exists to tolerate all taints.
                           type: string
                           maxLength: 316
                           minLength: 1
@@ -3306,13 +3307,13 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME,
                               like example.com/gpu'''
                         operator:
-                          description: Exists, or Equal to compare `value` as well.
+                          description: Exists, or Equal to also compare `value`.
                           type: string
                           enum:
                           - Exists
                           - Equal
                         value:
-                          description: The taint's value.
+                          description: Taint value.
                           type: string
                           maxLength: 63
                           x-kubernetes-validations:
@@ -3322,7 +3323,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                               dashes, dots and underscores, beginning and ending with a letter or digit'''
                         effect:
-                          description: The taint's effect; none for all.
+                          description: Taint effect. Omit it to match all effects.
                           type: string
                           enum:
                           - NoSchedule
@@ -3350,12 +3351,12 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 32
                   resources:
-                    description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory
-                      as request and limit.'
+                    description: Requests and limits. Defaults to a request of 10m CPU and a request and limit of
+                      256Mi memory.
                     type: object
                     properties:
                       requests:
-                        description: What the container is promised. Devices and huge pages need an equal limit.
+                        description: Resource requests. Devices and huge pages need an equal limit.
                         type: object
                         additionalProperties:
                           type: string
@@ -3402,7 +3403,7 @@ spec:
                             && quantity(self[key]).asInteger() % quantity(key.substring(10)).asInteger() == 0)))[0]]
                             + ''" is no multiple of the size of a page: huge pages come whole'''
                       limits:
-                        description: What the container may use at most.
+                        description: Resource limits.
                         type: object
                         additionalProperties:
                           type: string
@@ -3493,11 +3494,11 @@ spec:
                   message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                     instead'
               pricing:
-                description: What the machine costs.
+                description: Cost of the machine.
                 type: object
                 properties:
                   hourlyRate:
-                    description: What an hour of the machine costs; the cheapest free machine is switched on first.
+                    description: Hourly cost of the machine. The cheapest free machine is powered on first.
                     type: string
                     maxLength: 16
                     minLength: 1
@@ -3508,7 +3509,7 @@ spec:
                         "0.012"'''
                     default: '0'
                   podRate:
-                    description: What an hour of a pod on it costs.
+                    description: Hourly cost of a pod on the machine.
                     type: string
                     maxLength: 16
                     minLength: 1
@@ -3519,11 +3520,11 @@ spec:
                         "0.012"'''
                     default: '0'
               watts:
-                description: What the machine draws, for the energy report.
+                description: Estimated power consumption, for the energy report.
                 type: object
                 properties:
                   idle:
-                    description: Watts while nothing runs.
+                    description: Watts when idle.
                     type: integer
                     format: int64
                     minimum: 0
@@ -3535,7 +3536,7 @@ spec:
                     minimum: 0
                     maximum: 100000
                   standby:
-                    description: Watts while it is off.
+                    description: Watts when powered off.
                     type: integer
                     format: int64
                     minimum: 0
@@ -3544,12 +3545,11 @@ spec:
                 - rule: '!has(self.idle) || !has(self.max) || self.max == 0 || self.idle <= self.max'
                   message: 'watts.idle is greater than watts.max: exchange them'
               circuit:
-                description: The electrical circuit of the machine, to have few machines draw their starting current
-                  at once.
+                description: Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current.
                 type: object
                 properties:
                   name:
-                    description: Its name; slots of any pool that give the same one hang on it together.
+                    description: Name of the circuit. Slots with the same name share it, even across pools.
                     type: string
                     maxLength: 63
                     minLength: 1
@@ -3560,8 +3560,8 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits
                         and dashes, beginning and ending with a letter or digit'''
                   maxBooting:
-                    description: How many of its machines may boot at once. Where its slots say different numbers,
-                      the smallest counts.
+                    description: Maximum number of machines on the circuit that boot at once. If slots differ, the
+                      smallest value applies.
                     type: integer
                     format: int64
                     minimum: 1
@@ -3570,7 +3570,7 @@ spec:
                 required:
                 - name
               capacity:
-                description: Resources of this machine, where they differ from the pool's template.
+                description: Resources of this machine, if they differ from the pool's template.
                 type: object
                 additionalProperties:
                   type: string
@@ -3591,7 +3591,7 @@ spec:
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                     like example.com/rack'''
               nodeLabels:
-                description: Labels put on this machine's node, besides the pool's.
+                description: Labels added to this machine's node, in addition to the pool's.
                 type: object
                 additionalProperties:
                   type: string
@@ -3611,13 +3611,13 @@ spec:
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME,
                     like example.com/rack'''
               nodeTaints:
-                description: Taints put on this machine's node, besides the pool's.
+                description: Taints added to this machine's node, in addition to the pool's.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: The taint's key, NAME or DOMAIN/NAME.
+                      description: 'Taint key: NAME or DOMAIN/NAME.'
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -3628,14 +3628,14 @@ spec:
                         messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like
                           example.com/gpu'''
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
                       - PreferNoSchedule
                       - NoExecute
                     value:
-                      description: An optional value; it is not part of the taint's identity.
+                      description: Optional value. It is not part of the taint's identity.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
@@ -3653,13 +3653,13 @@ spec:
                 - effect
                 maxItems: 32
               taintsToRemove:
-                description: Taints taken off the node when it is ready.
+                description: Taints removed from the node when it is ready.
                 type: array
                 items:
                   type: object
                   properties:
                     key:
-                      description: The taint's key, NAME or DOMAIN/NAME.
+                      description: 'Taint key: NAME or DOMAIN/NAME.'
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -3670,14 +3670,14 @@ spec:
                         messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like
                           example.com/gpu'''
                     effect:
-                      description: What it does to pods that do not tolerate it.
+                      description: Effect on pods that do not tolerate the taint.
                       type: string
                       enum:
                       - NoSchedule
                       - PreferNoSchedule
                       - NoExecute
                     value:
-                      description: An optional value; it is not part of the taint's identity.
+                      description: Optional value. It is not part of the taint's identity.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
@@ -3695,8 +3695,8 @@ spec:
                 - effect
                 maxItems: 32
               killIfCommands:
-                description: When a process of the machine's owner matches one of these, the machine is given back
-                  at once (opt-in).
+                description: Process patterns (opt-in). The machine is reclaimed immediately when a process of its
+                  owner matches one.
                 type: array
                 items:
                   type: string
@@ -3705,10 +3705,10 @@ spec:
                 x-kubernetes-list-type: set
                 maxItems: 64
               paused:
-                description: No new claims are offered for this slot; what runs goes on.
+                description: Stop offering this slot for new claims. Existing claims are not affected.
                 type: boolean
               allowControlPlane:
-                description: The machine may be switched off though it has a control-plane role or hosts the only
+                description: Allow powering off the machine even if it has a control plane role or runs the only
                   manager.
                 type: boolean
             required:
@@ -3724,18 +3724,19 @@ spec:
               fieldPath: .shutdownPodSpec
           status:
             type: object
-            description: Reports. No code reads them to choose an operation; the few readers of lastClaim are listed
-              in a test.
+            description: Observed state of a slot. It is never used to choose an operation. A test lists the readers
+              of `lastClaim`.
             properties:
               powerState:
-                description: 'Observed power: on iff the node''s Ready condition is True. The condition Observed
-                  says what is known.'
+                description: '`on` if the node''s Ready condition is True, otherwise `off`. The Observed condition
+                  has details.'
                 type: string
                 enum:
                 - 'on'
                 - 'off'
               phase:
-                description: What the slot reports; computed from claim, power and usability, and input to nothing.
+                description: Phase of the slot, derived from its claim, power state and usability. Informational
+                  only.
                 type: string
                 enum:
                 - 'off'
@@ -3745,12 +3746,11 @@ spec:
                 - draining
                 - reclaimed
               claim:
-                description: The live claim that owns the slot, empty without one; shown by `kubectl get`, written
-                  with the phase.
+                description: Name of the active claim that owns the slot, or empty. Updated together with the phase.
                 type: string
                 maxLength: 253
               lastClaim:
-                description: Digest of the claim that ended last.
+                description: Summary of the most recently finished claim.
                 type: object
                 properties:
                   name:
@@ -3758,11 +3758,11 @@ spec:
                     type: string
                     maxLength: 253
                   uid:
-                    description: Identity of the claim.
+                    description: UID of the claim.
                     type: string
                     maxLength: 64
                   phase:
-                    description: How it ended.
+                    description: Final phase of the claim.
                     type: string
                     enum:
                     - pending
@@ -3771,11 +3771,11 @@ spec:
                     - failed
                     - completed
                   attempt:
-                    description: Which consecutive attempt it was.
+                    description: Number of this consecutive startup attempt.
                     type: integer
                     format: int64
                   call:
-                    description: Who had asked for the machine.
+                    description: Source of the claim.
                     type: string
                     enum:
                     - IncreaseSize
@@ -3783,11 +3783,11 @@ spec:
                     - Schedule
                     - Adopt
                   group:
-                    description: The pool that it was asked for.
+                    description: Pool that the claim was created for.
                     type: string
                     maxLength: 253
                   reason:
-                    description: Why it ended.
+                    description: Why the claim ended.
                     type: string
                     enum:
                     - StartupJobCreated
@@ -3812,44 +3812,44 @@ spec:
                     - Expired
                     - Abandoned
                   requestedAt:
-                    description: When it was asked for.
+                    description: When the machine was requested.
                     type: string
                     format: date-time
                   deadlineAt:
-                    description: When its boot had to be done, if that never happened.
+                    description: Startup deadline, if the machine never became ready.
                     type: string
                     format: date-time
                   finishedAt:
-                    description: When it ended.
+                    description: When the claim ended.
                     type: string
                     format: date-time
                   withdrawnAt:
-                    description: When somebody withdrew it; absent if it ended without that.
+                    description: When the claim was deleted. Absent if it ended without being deleted.
                     type: string
                     format: date-time
                   reachedReady:
-                    description: Whether its machine ever took work.
+                    description: Whether the machine became ready.
                     type: boolean
                   streakAt:
-                    description: When the present streak of failed boots last grew.
+                    description: When the count of consecutive failed startups last increased.
                     type: string
                     format: date-time
                   energy:
-                    description: What the machine used for it.
+                    description: Energy used for the claim.
                     type: object
                     properties:
                       onSeconds:
-                        description: How long the machine was on for it.
+                        description: How long the machine was on for the claim.
                         type: integer
                         format: int64
                         minimum: 0
                       joules:
-                        description: Its energy; absent with neither a meter nor `watts.idle`.
+                        description: Energy used. Absent if the slot has neither a meter nor `watts.idle`.
                         type: integer
                         format: int64
                         minimum: 0
                       source:
-                        description: Where `joules` comes from.
+                        description: How `joules` was obtained.
                         type: string
                         enum:
                         - measured
@@ -3863,7 +3863,7 @@ spec:
                 type: string
                 format: date-time
               previousPhase:
-                description: The phase before this one.
+                description: The previous phase.
                 type: string
                 enum:
                 - 'off'
@@ -3873,18 +3873,17 @@ spec:
                 - draining
                 - reclaimed
               recentTransitions:
-                description: The last changes of the phase, in the order they were written; at most 32 of the last
-                  24 hours.
+                description: Up to 32 phase changes of the last 24 hours, oldest first.
                 type: array
                 items:
                   type: object
                   properties:
                     at:
-                      description: When it was written.
+                      description: When the change was recorded.
                       type: string
                       format: date-time
                     from:
-                      description: The phase before; absent for a slot's first.
+                      description: Previous phase. Absent for the slot's first phase.
                       type: string
                       enum:
                       - 'off'
@@ -3894,7 +3893,7 @@ spec:
                       - draining
                       - reclaimed
                     to:
-                      description: The phase from then on.
+                      description: New phase.
                       type: string
                       enum:
                       - 'off'
@@ -3904,11 +3903,11 @@ spec:
                       - draining
                       - reclaimed
                     claim:
-                      description: The claim that owned the slot.
+                      description: The owning claim at that time.
                       type: string
                       maxLength: 253
                     reason:
-                      description: Why, in a word.
+                      description: Reason for the change.
                       type: string
                       maxLength: 256
                   required:
@@ -3917,7 +3916,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 512
               recentActivations:
-                description: When the machine booted, in the last 24 hours; at most 512.
+                description: Times of up to 512 boots in the last 24 hours.
                 type: array
                 items:
                   type: string
@@ -3925,62 +3924,63 @@ spec:
                 x-kubernetes-list-type: atomic
                 maxItems: 4096
               activationsTotal:
-                description: How often the machine was booted since the slot exists.
+                description: Number of boots since the slot was created.
                 type: integer
                 format: int64
               activationsLast24H:
-                description: 'How often it was booted in the last 24 hours: the length of `recentActivations`.'
+                description: Number of boots in the last 24 hours, which is the length of `recentActivations`.
                 type: integer
                 format: int64
               energy:
-                description: 'What the machine used. It changes only with phase or power: `homelab-autoscaler energy`
-                  adds the time since.'
+                description: Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the
+                  time since then.
                 type: object
                 properties:
                   since:
-                    description: When the record began.
+                    description: Start of the record.
                     type: string
                     format: date-time
                   open:
-                    description: The time since the last change, which is in no day yet.
+                    description: The interval since the last state change. It is not yet included in `days`.
                     type: object
                     properties:
                       from:
-                        description: When it began.
+                        description: Start of the interval.
                         type: string
                         format: date-time
                       state:
-                        description: What it counts as.
+                        description: State of the machine in the interval.
                         type: string
                         enum:
                         - 'on'
                         - 'off'
                         - unknown
                       watts:
-                        description: What the slot declared for this state; absent if it declared nothing.
+                        description: Estimated power in this state, from the slot's `watts`. Absent if that is not
+                          set.
                         type: integer
                         format: int64
                         minimum: 0
                       savedWatts:
-                        description: How much less that is than `watts.idle`.
+                        description: Power saved compared with `watts.idle`.
                         type: integer
                         format: int64
                         minimum: 0
                       source:
-                        description: How it will be counted when it ends; absent during a boot, until the startup
-                          Job has told.
+                        description: How the interval will be accounted. Absent during startup until the Job has
+                          reported.
                         type: string
                         enum:
                         - measured
                         - declared
                         - mixed
                       meterJoules:
-                        description: The meter's total, as the startup Job read it.
+                        description: Meter total read by the startup Job.
                         type: integer
                         format: int64
                         minimum: 0
                       pricePerKWh:
-                        description: The pool's price when it began, for the counter of cost.
+                        description: The pool's price at the start of the interval, for the cost counter.
                         type: string
                         maxLength: 16
                         minLength: 1
@@ -3999,7 +3999,7 @@ spec:
                       type: object
                       properties:
                         date:
-                          description: The day, like `2026-03-29`.
+                          description: The date, for example `2026-03-29`.
                           type: string
                           maxLength: 10
                           minLength: 10
@@ -4009,31 +4009,31 @@ spec:
                           format: int64
                           minimum: 0
                         joules:
-                          description: Its energy, on and off.
+                          description: Energy used, both while on and while off.
                           type: integer
                           format: int64
                           minimum: 0
                         measured:
-                          description: Whether all of `joules` comes from a meter.
+                          description: Whether all of `joules` was measured by a meter.
                           type: boolean
                         measuredJoules:
-                          description: How much of `joules` comes from a meter.
+                          description: The part of `joules` that was measured by a meter.
                           type: integer
                           format: int64
                           minimum: 0
                         savedJoules:
-                          description: What it would have used more, had it idled instead of being off.
+                          description: Energy saved by being off instead of idle.
                           type: integer
                           format: int64
                           minimum: 0
                         unknownSeconds:
-                          description: How long nobody knew whether it was on.
+                          description: How long the power state was unknown.
                           type: integer
                           format: int64
                           minimum: 0
                         unratedSeconds:
-                          description: 'The part of `onSeconds` with neither a meter nor `watts.idle`: its energy
-                            is not in `joules`.'
+                          description: The part of `onSeconds` with neither a meter nor `watts.idle`. It is not
+                            included in `joules`.
                           type: integer
                           format: int64
                           minimum: 0
@@ -4045,29 +4045,31 @@ spec:
                     x-kubernetes-list-type: atomic
                     maxItems: 31
                   totalJoules:
-                    description: Energy since the record began, without the open stretch. It never falls.
+                    description: Energy since the start of the record, excluding the open interval. It never decreases.
                     type: integer
                     format: int64
                     minimum: 0
                   lastSession:
-                    description: The last time on that is over; a claim's energy is taken from it.
+                    description: The last finished period in which the machine was on. Used to compute a claim's
+                      energy.
                     type: object
                     properties:
                       from:
-                        description: When it went on.
+                        description: Start of the period.
                         type: string
                         format: date-time
                       until:
-                        description: When that ended.
+                        description: End of the period.
                         type: string
                         format: date-time
                       watts:
-                        description: What the slot declared for it.
+                        description: Estimated power, from the slot's `watts`.
                         type: integer
                         format: int64
                         minimum: 0
                       measuredJoules:
-                        description: The difference of the meter's totals; absent unless both were read.
+                        description: Difference between the meter totals at the start and end. Absent unless both
+                          were read.
                         type: integer
                         format: int64
                         minimum: 0
@@ -4075,25 +4077,26 @@ spec:
                     - from
                     - until
                   counters:
-                    description: What the metrics count, without the open stretch. Each manager begins them anew.
+                    description: Counters for the metrics, excluding the open interval. Each new manager resets
+                      them.
                     type: object
                     properties:
                       since:
-                        description: When that manager began.
+                        description: When the current manager started counting.
                         type: string
                         format: date-time
                       onSeconds:
-                        description: Time on.
+                        description: Time that the machine was on.
                         type: integer
                         format: int64
                         minimum: 0
                       measuredJoules:
-                        description: Energy by a meter.
+                        description: Energy measured by a meter.
                         type: integer
                         format: int64
                         minimum: 0
                       declaredJoules:
-                        description: Energy by declared watts.
+                        description: Energy estimated from `watts`.
                         type: integer
                         format: int64
                         minimum: 0
@@ -4103,7 +4106,7 @@ spec:
                         format: int64
                         minimum: 0
                       costMicros:
-                        description: Cost, in millionths of the currency.
+                        description: Cost in millionths of the currency unit.
                         type: integer
                         format: int64
                         minimum: 0
@@ -4113,13 +4116,13 @@ spec:
                 - since
                 - open
               conditions:
-                description: Conditions of the slot; see docs/reasons.
+                description: Conditions of the slot. See docs/reasons.
                 type: array
                 items:
                   type: object
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Type of the condition.
                       type: string
                       maxLength: 316
                       minLength: 1
@@ -4131,11 +4134,11 @@ spec:
                       - 'False'
                       - Unknown
                     reason:
-                      description: Why, in one word that a program may match on.
+                      description: Machine-readable reason in CamelCase.
                       type: string
                       maxLength: 1024
                     message:
-                      description: Why, in words, with names and numbers.
+                      description: Human-readable details.
                       type: string
                       maxLength: 32768
                     lastTransitionTime:
@@ -4143,7 +4146,7 @@ spec:
                       type: string
                       format: date-time
                     observedGeneration:
-                      description: The generation of the spec that the condition is about.
+                      description: Generation of the spec that the condition describes.
                       type: integer
                       format: int64
                   required:
@@ -4154,7 +4157,7 @@ spec:
                 - type
                 maxItems: 32
               observedGeneration:
-                description: The generation of the spec that the report is about.
+                description: Generation of the spec that this status describes.
                 type: integer
                 format: int64
         required:
@@ -4165,11 +4168,11 @@ spec:
     - name: Phase
       type: string
       jsonPath: .status.phase
-      description: What the slot reports.
+      description: Phase of the slot.
     - name: Power
       type: string
       jsonPath: .status.conditions[?(@.type=="Observed")].reason
-      description: 'What is known of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.'
+      description: 'Observed state of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.'
     - name: Group
       type: string
       jsonPath: .metadata.labels.infra\.homecluster\.dev/group
@@ -4177,7 +4180,7 @@ spec:
     - name: Claim
       type: string
       jsonPath: .status.claim
-      description: The live claim that wants the machine.
+      description: The active claim for the machine.
     - name: Since
       type: date
       jsonPath: .status.lastTransitionTime
@@ -4193,7 +4196,7 @@ spec:
     - name: Usable
       type: string
       jsonPath: .status.conditions[?(@.type=="Usable")].message
-      description: Why the machine cannot take work, if it cannot.
+      description: Why the node cannot accept pods, if it cannot.
       priority: 1
     - name: Node
       type: string
@@ -4203,7 +4206,7 @@ spec:
     - name: Last-Claim
       type: string
       jsonPath: .status.lastClaim.name
-      description: The claim that ended last.
+      description: The most recently finished claim.
       priority: 1
     - name: Reason
       type: string

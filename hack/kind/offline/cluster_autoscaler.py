@@ -7,7 +7,7 @@ import threading
 
 import typer
 
-from homelab_simulation.autoscaler.__main__ import play
+from homelab_simulation.autoscaler.__main__ import run_autoscaler
 
 SUPPORTED_FLAGS = ("--cloud-config=", "--scale-down-", "--startup-taint=")
 
@@ -24,4 +24,4 @@ class HealthCheck(http.server.BaseHTTPRequestHandler):
 if __name__ == "__main__":
     threading.Thread(target=http.server.HTTPServer(("", 8085), HealthCheck).serve_forever, daemon=True).start()
     sys.argv[1:] = [flag for flag in sys.argv[1:] if flag.startswith(SUPPORTED_FLAGS)]
-    typer.run(play)
+    typer.run(run_autoscaler)

@@ -1,7 +1,7 @@
-"""One file for each kind of device.
+"""The power drivers, one module per kind of device.
 
-A new one needs its file here, its entry below, its fields in `homelab_api.drivers` and `power`, and its page
-in docs/power.
+To add a driver, create its module here, add it to `DRIVERS`, define its settings in `homelab_api.drivers`, add its
+field to the slot's `power` section, and write its page in docs/power.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ DRIVERS: Final[Mapping[str, str]] = {
     "talos": "talos:TalosDriver",
     "wakeOnLan": "wake_on_lan:WakeOnLanDriver",
 }
-"""Field of the slot to the class; only the one that is needed is imported."""
+"""Maps a field of the slot's `power` section to "module:class". Only the driver in use is imported."""
 
 
 def driver_class(name: str) -> type[Driver]:
-    """The driver of a field of the slot.
+    """Import and return the driver for a field of the slot's `power` section.
 
     Raises:
-        SettingError: this version has no such driver.
+        SettingError: This version has no such driver.
     """
     if name not in DRIVERS:
         raise SettingError(f'no driver "{name}" in this version: use one of {", ".join(sorted(DRIVERS))}')
     module, _, attribute = DRIVERS[name].partition(":")
-    found: type[Driver] = getattr(import_module(f"{__name__}.{module}"), attribute)
-    return found
+    driver: type[Driver] = getattr(import_module(f"{__name__}.{module}"), attribute)
+    return driver

@@ -1,7 +1,7 @@
-"""A BMC that speaks IPMI 2.0 over the network.
+"""Driver for a BMC with IPMI 2.0 over LAN.
 
-Only the two chassis commands are used: reading a BMC's sensors or make takes a second and helps nobody here.
-Source: IPMI 2.0, sections 13 (sessions) and 28 (chassis).
+Only the chassis status and chassis control commands are used. Reading the BMC's sensors or vendor would take another
+second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 """
 
 from __future__ import annotations
@@ -14,32 +14,32 @@ from pyghmi.ipmi.private.session import Session
 from homelab_api.drivers import Ipmi
 from homelab_autoscaler.power.driver import (
     BusyError,
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
     Driver,
+    DriverContext,
     NotSupportedError,
     PowerError,
-    RefusedError,
-    Says,
-    Tools,
-    UnprovenError,
+    PowerState,
+    UnconfirmedError,
 )
 
-_CHASSIS: Final = 0
+_NETFN_CHASSIS: Final = 0
 _STATUS: Final = 1
 _CONTROL: Final = 2
 _OFF, _ON, _SOFT = 0, 1, 5
-_BUSY: Final = frozenset({0xC0, 0xC3, 0xCE})
-_UNKNOWN: Final = frozenset({0xC1, 0xCC})
-_NO_RIGHT: Final = 0xD4
+_BUSY_CODES: Final = frozenset({0xC0, 0xC3, 0xCE})
+_UNSUPPORTED_CODES: Final = frozenset({0xC1, 0xCC})
+_INSUFFICIENT_PRIVILEGE: Final = 0xD4
 _SHA1: Final = 1
-"""How the library names the hash of cipher suite 3."""
-_LOGIN: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
-_FULL: Final = "insufficient resources"
+"""pyghmi's number for the hash algorithm of cipher suite 3."""
+_LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
+_NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 
 
-class _OldSession(Session):  # type: ignore[misc]  # the library has no types
-    """A session with cipher suite 3, for BMCs that fall silent when 17 is offered."""
+class _CipherSuite3Session(Session):  # type: ignore[misc]  # the library has no types
+    """A session with cipher suite 3, for BMCs that stop responding when suite 17 is offered."""
 
     def _initsession(self) -> None:
         super()._initsession()
@@ -47,78 +47,81 @@ class _OldSession(Session):  # type: ignore[misc]  # the library has no types
 
 
 class IpmiDriver(Driver):
-    """One chassis."""
+    """Controls one chassis through its BMC."""
 
     model = Ipmi
 
-    def __init__(self, settings: Ipmi, tools: Tools) -> None:
-        super().__init__(settings, tools)
+    def __init__(self, settings: Ipmi, context: DriverContext) -> None:
+        super().__init__(settings, context)
         self._settings = settings
-        self._login = tuple(tools.secret(settings.secret_name, key) for key in ("username", "password"))
-        self._session: Any = None  # the library has no types
+        self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
+        self._session: Any = None  # pyghmi has no type hints.
 
-    def read(self) -> Says:
-        """The chassis' power."""
-        answer = self._say(_STATUS, [])
-        return Says.ON if answer["data"][0] & 1 else Says.OFF
+    def read(self) -> PowerState:
+        """Return the chassis power state."""
+        response = self._send(_STATUS, [])
+        return PowerState.ON if response["data"][0] & 1 else PowerState.OFF
 
-    def switch_on(self) -> None:
-        """Chassis on."""
-        self._say(_CONTROL, [_ON])
+    def power_on(self) -> None:
+        """Power up the chassis."""
+        self._send(_CONTROL, [_ON])
 
-    def switch_off(self) -> None:
-        """A short press of the power button, which many BMCs do not know."""
-        self._say(_CONTROL, [_SOFT])
+    def power_off(self) -> None:
+        """Request a soft shutdown, like a short press of the power button. Many BMCs do not support this."""
+        self._send(_CONTROL, [_SOFT])
 
-    def cut(self) -> None:
-        """Chassis off."""
-        self._say(_CONTROL, [_OFF])
+    def force_off(self) -> None:
+        """Power down the chassis immediately."""
+        self._send(_CONTROL, [_OFF])
 
     def close(self) -> None:
-        """Give the session back: a BMC has a handful."""
+        """Log out, because a BMC supports only a few sessions."""
         if self._session is not None:
             self._session.logout()
 
-    def _connected(self) -> Any:
+    def _ensure_session(self) -> Any:
         if self._session is None or self._session.broken:
-            kind = _OldSession if self._settings.cipher == 3 else Session
+            session_class = _CipherSuite3Session if self._settings.cipher == 3 else Session
             user, password = self._login
-            Session.initting_sessions.clear()  # the library would hand out one that has ended
+            Session.initting_sessions.clear()  # Otherwise pyghmi would reuse a session that has ended.
             try:
-                self._session = kind(self._settings.address, user, password, self._settings.port, keepalive=False)
+                self._session = session_class(
+                    self._settings.address, user, password, self._settings.port, keepalive=False
+                )
             except (PyghmiException, OSError) as error:
-                said = "" if error.args == (None,) else str(error)  # what a timeout looks like
-                raise self._no_session(said) from None
+                # pyghmi reports a timeout as an error with the argument None.
+                detail = "" if error.args == (None,) else str(error)
+                raise self._session_error(detail) from None
         return self._session
 
-    def _no_session(self, said: str) -> PowerError:
-        where = f"the BMC at {self._settings.address}"
-        if _FULL in said.lower():
-            return BusyError(f"{where} has no session left")
-        if any(word in said.lower() for word in _LOGIN):
-            return CredentialsError(f"{where} refuses the login ({said}): check the Secret and the user's IPMI rights")
+    def _session_error(self, detail: str) -> PowerError:
+        bmc = f"the BMC at {self._settings.address}"
+        if _NO_FREE_SESSION_TEXT in detail.lower():
+            return BusyError(f"{bmc} has no session left")
+        if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
+            return CredentialsError(f"{bmc} refuses the login ({detail}): check the Secret and the user's IPMI rights")
         return ConnectError(
-            f"{where} does not answer on UDP port {self._settings.port} ({said or 'timeout'}): check address and "
+            f"{bmc} does not answer on UDP port {self._settings.port} ({detail or 'timeout'}): check address and "
             "whether IPMI over LAN is switched on"
         )
 
-    def _say(self, command: int, data: list[int]) -> dict[str, Any]:
-        session = self._connected()
+    def _send(self, command: int, data: list[int]) -> dict[str, Any]:
+        session = self._ensure_session()
         try:
-            answer = cast("dict[str, Any]", session.raw_command(netfn=_CHASSIS, command=command, data=data))
+            response = cast("dict[str, Any]", session.raw_command(netfn=_NETFN_CHASSIS, command=command, data=data))
         except (PyghmiException, OSError) as error:
-            answer = {"error": str(error), "code": 0xFFFF}
-        code, said = int(answer.get("code", 0)), answer.get("error")
-        if not code and not said:
-            return answer
-        if code in _UNKNOWN:
-            raise NotSupportedError(f"the BMC does not know this command ({said})")
-        if code in _BUSY:
-            raise BusyError(f"the BMC is busy ({said})")
-        if code == _NO_RIGHT:
-            raise CredentialsError(f"the BMC's user may not switch ({said}): give it the role Operator")
+            response = {"error": str(error), "code": 0xFFFF}
+        code, detail = int(response.get("code", 0)), response.get("error")
+        if not code and not detail:
+            return response
+        if code in _UNSUPPORTED_CODES:
+            raise NotSupportedError(f"the BMC does not know this command ({detail})")
+        if code in _BUSY_CODES:
+            raise BusyError(f"the BMC is busy ({detail})")
+        if code == _INSUFFICIENT_PRIVILEGE:
+            raise CredentialsError(f"the BMC's user may not switch ({detail}): give it the role Operator")
         if code > 0xFF:
             self._session = None
-            kind = UnprovenError if command == _CONTROL else ConnectError
-            raise kind(f"the BMC at {self._settings.address} answers no more ({said})")
-        raise RefusedError(f"the BMC refuses ({said or hex(code)})")
+            error_class = UnconfirmedError if command == _CONTROL else ConnectError
+            raise error_class(f"the BMC at {self._settings.address} answers no more ({detail})")
+        raise CommandRejectedError(f"the BMC refuses ({detail or hex(code)})")

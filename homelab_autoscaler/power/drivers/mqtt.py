@@ -1,8 +1,7 @@
-"""A plug behind an MQTT broker, like those of Zigbee2MQTT and Tasmota.
+"""Driver for a smart plug behind an MQTT broker, for example with Zigbee2MQTT or Tasmota.
 
-A broker keeps the last message of a plug that was unplugged months ago, so only what is said while this Job listens
-counts. The broker's answer to a command (MQTT 5) says whether this user may publish it.
-Source: MQTT 5.0, sections 3.4 and 4.3.2.
+Retained messages are ignored, because the plug may have been disconnected long ago. MQTT 5 is required, because its
+PUBACK reports whether the user may publish the command. See MQTT 5.0, sections 3.4 and 4.3.2.
 """
 
 from __future__ import annotations
@@ -19,191 +18,210 @@ from paho.mqtt.enums import CallbackAPIVersion, MQTTErrorCode, MQTTProtocolVersi
 
 from homelab_api.drivers import Mqtt
 from homelab_autoscaler.power.driver import (
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
     Driver,
-    RefusedError,
-    Says,
-    Tools,
-    UnprovenError,
+    DriverContext,
+    PowerState,
+    UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import parse_number
-from homelab_autoscaler.power.trust import trusting
+from homelab_autoscaler.power.tls import context_for_ca
 
 if TYPE_CHECKING:
     from paho.mqtt.properties import Properties
     from paho.mqtt.reasoncodes import ReasonCode
 
 _PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
-_ANSWER: Final = 5.0
-"""Seconds in which a broker or a plug answers."""
-_FRESH: Final = 60.0
-"""Seconds for which a plug that nobody can ask is taken at its last word."""
-_WORDS: Final = {"on": Says.ON, "true": Says.ON, "1": Says.ON, "off": Says.OFF, "false": Says.OFF, "0": Says.OFF}
+_RESPONSE_TIMEOUT: Final = 5.0
+"""Seconds to wait for a response from the broker or the plug."""
+_MAX_STATE_AGE: Final = 60.0
+"""Seconds for which the last message is trusted if the plug has no query topic."""
+_STATE_VALUES: Final = {
+    "on": PowerState.ON,
+    "true": PowerState.ON,
+    "1": PowerState.ON,
+    "off": PowerState.OFF,
+    "false": PowerState.OFF,
+    "0": PowerState.OFF,
+}
 
 
 class MqttDriver(Driver):
-    """One plug."""
+    """Controls one plug through an MQTT broker."""
 
     model = Mqtt
-    relay: ClassVar[bool] = True
+    is_relay: ClassVar[bool] = True
 
-    def __init__(self, settings: Mqtt, tools: Tools) -> None:
-        super().__init__(settings, tools)
+    def __init__(self, settings: Mqtt, context: DriverContext) -> None:
+        super().__init__(settings, context)
         self._settings = settings
         self._client = paho.Client(CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5)
         if settings.secret_name:
-            user, password = (tools.secret(settings.secret_name, key) for key in ("username", "password"))
+            user, password = (context.secret(settings.secret_name, key) for key in ("username", "password"))
             self._client.username_pw_set(user, password)
         self._broker = urlsplit(settings.broker)
         if self._broker.scheme == "mqtts":
             secret = settings.ca_secret_name
-            trust = trusting(tools.secret(secret, "ca.crt"), secret) if secret else ssl.create_default_context()
-            self._client.tls_set_context(trust)
+            tls = context_for_ca(context.secret(secret, "ca.crt"), secret) if secret else ssl.create_default_context()
+            self._client.tls_set_context(tls)
         self._client.on_connect = self._on_connect
         self._client.on_subscribe = self._on_subscribe
         self._client.on_publish = self._on_publish
         self._client.on_message = self._on_message
-        self._news = Condition()
-        self._ready: ReasonCode | None = None
-        self._taken: dict[int, ReasonCode] = {}
-        self._told = False
-        self._heard = 0
-        self._words = {**_WORDS, settings.on_payload.lower(): Says.ON, settings.off_payload.lower(): Says.OFF}
-        self._last: tuple[Says, float | None] = (Says.UNKNOWN, None)
-        self._heard_at = float("-inf")
+        self._updated = Condition()
+        self._connect_result: ReasonCode | None = None
+        self._publish_results: dict[int, ReasonCode] = {}
+        self._command_sent = False
+        self._message_count = 0
+        self._state_values = {
+            **_STATE_VALUES,
+            settings.on_payload.lower(): PowerState.ON,
+            settings.off_payload.lower(): PowerState.OFF,
+        }
+        self._last_state: tuple[PowerState, float | None] = (PowerState.UNKNOWN, None)
+        self._last_message_at = float("-inf")
 
-    def read(self) -> Says:
-        """What the plug says of its relay."""
+    def read(self) -> PowerState:
+        """Return the relay state that the plug publishes."""
         try:
             return self._state()[0]
-        except _QuietError:
-            if self._settings.query_topic or self._told:
+        except _NoStateError:
+            if self._settings.query_topic or self._command_sent:
                 raise
-            return Says.UNKNOWN  # many say nothing until they are switched
+            return PowerState.UNKNOWN  # Many plugs publish nothing until they are switched.
 
     def watts(self) -> float | None:
-        """What the plug says of its meter."""
+        """Return the power draw that the plug publishes."""
         return self._state()[1]
 
-    def switch_on(self) -> None:
-        """Publish what switches on."""
-        self._say(self._settings.on_payload)
+    def power_on(self) -> None:
+        """Publish the on payload."""
+        self._publish_command(self._settings.on_payload)
 
-    def switch_off(self) -> None:
-        """Publish what switches off."""
-        self._say(self._settings.off_payload)
+    def power_off(self) -> None:
+        """Publish the off payload."""
+        self._publish_command(self._settings.off_payload)
 
-    def unseen(self) -> str:
-        """The state has no word for on or off."""
+    def explain_unknown_state(self) -> str:
+        """Explain that the state message has no recognized on or off value."""
         return f'what it says on {self._settings.state_topic} has no on or off in "{self._settings.state_field}"'
 
     def close(self) -> None:
-        """Leave the broker."""
+        """Disconnect from the broker."""
         self._client.disconnect()
-        with contextlib.suppress(AttributeError):  # the library's thread forgot itself just before it was joined
+        with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
             self._client.loop_stop()
         self._client._reset_sockets()  # noqa: SLF001 - else it leaves those that wake its thread to the collector
-        self._ready = None
+        self._connect_result = None
 
     def _connect(self) -> None:
-        """Be connected and listen to the plug."""
-        if self._ready is not None and self._client.is_connected():
+        """Connect and subscribe to the state topic, unless already connected."""
+        if self._connect_result is not None and self._client.is_connected():
             return
-        self.close()  # The thread of an earlier try would read, and close, the socket of this one.
-        where, port = self._broker.hostname or "", self._broker.port or _PORTS[self._broker.scheme]
+        self.close()  # The thread of an earlier attempt would read from the new socket and close it.
+        host, port = self._broker.hostname or "", self._broker.port or _PORTS[self._broker.scheme]
         try:
-            self._client.connect(where, port)
+            self._client.connect(host, port)
         except ssl.SSLError as error:
-            raise CredentialsError(f"the certificate of {where} is not the expected one: check caSecretName") from error
+            raise CredentialsError(f"the certificate of {host} is not the expected one: check caSecretName") from error
         except OSError as error:
-            raise ConnectError(f"no broker answers at {where}:{port} ({error}): check broker and network") from error
+            raise ConnectError(f"no broker answers at {host}:{port} ({error}): check broker and network") from error
         self._client.loop_start()
-        with self._news:
-            self._news.wait_for(lambda: self._ready is not None, _ANSWER)
-        if self._ready is None:
-            raise ConnectError(f"the broker at {where}:{port} says nothing: it has to speak MQTT 5")
-        if self._ready.is_failure:
-            said = self._ready
+        with self._updated:
+            self._updated.wait_for(lambda: self._connect_result is not None, _RESPONSE_TIMEOUT)
+        if self._connect_result is None:
+            raise ConnectError(f"the broker at {host}:{port} says nothing: it has to speak MQTT 5")
+        if self._connect_result.is_failure:
+            reason = self._connect_result
             self.close()
-            raise CredentialsError(f"the broker at {where} refuses ({said}): check the Secret and what its user may do")
+            raise CredentialsError(
+                f"the broker at {host} refuses ({reason}): check the Secret and what its user may do"
+            )
 
-    def _state(self) -> tuple[Says, float | None]:
+    def _state(self) -> tuple[PowerState, float | None]:
         self._connect()
-        asked = self._settings.query_topic
-        with self._news:
-            before, now = self._heard, self.tools.clock.monotonic()
-            if not asked and now - self._heard_at <= _FRESH:
-                return self._last
-        if asked:
-            self._client.publish(asked, self._settings.query_payload)
-        with self._news:
-            if not self._news.wait_for(lambda: self._heard > before, _ANSWER):
-                fix = "check its topics" if asked else "set queryTopic, so that it can be asked"
-                raise _QuietError(f"the plug says nothing on {self._settings.state_topic}: {fix}")
-            return self._last
+        query_topic = self._settings.query_topic
+        with self._updated:
+            before, now = self._message_count, self.context.clock.monotonic()
+            if not query_topic and now - self._last_message_at <= _MAX_STATE_AGE:
+                return self._last_state
+        if query_topic:
+            self._client.publish(query_topic, self._settings.query_payload)
+        with self._updated:
+            if not self._updated.wait_for(lambda: self._message_count > before, _RESPONSE_TIMEOUT):
+                fix = "check its topics" if query_topic else "set queryTopic, so that it can be asked"
+                raise _NoStateError(f"the plug says nothing on {self._settings.state_topic}: {fix}")
+            return self._last_state
 
-    def _say(self, payload: str) -> None:
+    def _publish_command(self, payload: str) -> None:
         self._connect()
-        with self._news:
-            self._heard_at = float("-inf")  # what it said before the command proves nothing
-        self._told = True
+        with self._updated:
+            self._last_message_at = float("-inf")  # A state from before the command cannot confirm it.
+        self._command_sent = True
         sent = self._client.publish(self._settings.command_topic, payload, qos=1)
         if sent.rc != MQTTErrorCode.MQTT_ERR_SUCCESS:
-            raise UnprovenError(f"the broker was lost ({sent.rc.name})")
-        with self._news:
-            if not self._news.wait_for(lambda: sent.mid in self._taken, _ANSWER):
-                raise UnprovenError("the broker did not confirm the command")
-            answer = self._taken[sent.mid]
-        if answer.is_failure:
-            raise RefusedError(f"the broker refuses to pass on the command ({answer}): check what its user may publish")
+            raise UnconfirmedError(f"the broker was lost ({sent.rc.name})")
+        with self._updated:
+            if not self._updated.wait_for(lambda: sent.mid in self._publish_results, _RESPONSE_TIMEOUT):
+                raise UnconfirmedError("the broker did not confirm the command")
+            result = self._publish_results[sent.mid]
+        if result.is_failure:
+            raise CommandRejectedError(
+                f"the broker refuses to pass on the command ({result}): check what its user may publish"
+            )
 
-    def _on_connect(self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _more: object) -> None:
+    def _on_connect(
+        self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _properties: object
+    ) -> None:
         if code.is_failure:
-            self._tell(code)
+            self._set_connect_result(code)
         else:
             client.subscribe(self._settings.state_topic, qos=1)
 
     def _on_subscribe(
-        self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _more: object
+        self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _properties: object
     ) -> None:
-        self._tell(codes[0])
+        self._set_connect_result(codes[0])
 
-    def _tell(self, code: ReasonCode) -> None:
-        with self._news:
-            self._ready = code
-            self._news.notify_all()
+    def _set_connect_result(self, code: ReasonCode) -> None:
+        with self._updated:
+            self._connect_result = code
+            self._updated.notify_all()
 
-    def _on_publish(self, _client: paho.Client, _data: object, mid: int, code: ReasonCode, _more: Properties) -> None:
-        with self._news:
-            self._taken[mid] = code
-            self._news.notify_all()
+    def _on_publish(
+        self, _client: paho.Client, _data: object, mid: int, code: ReasonCode, _properties: Properties
+    ) -> None:
+        with self._updated:
+            self._publish_results[mid] = code
+            self._updated.notify_all()
 
     def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
         if message.retain:
             return
         text = message.payload.decode("utf-8", "replace")
-        state, watts = _field(text, self._settings.state_field), _field(text, self._settings.power_field)
-        with self._news:
-            says = self._words.get(str(state).lower(), self._last[0])
-            self._last = (says, parse_number(watts) if watts is not None else self._last[1])
-            self._heard += 1
-            self._heard_at = self.tools.clock.monotonic()
-            self._news.notify_all()
+        state, watts = _json_field(text, self._settings.state_field), _json_field(text, self._settings.power_field)
+        with self._updated:
+            power_state = self._state_values.get(str(state).lower(), self._last_state[0])
+            self._last_state = (power_state, parse_number(watts) if watts is not None else self._last_state[1])
+            self._message_count += 1
+            self._last_message_at = self.context.clock.monotonic()
+            self._updated.notify_all()
 
 
-class _QuietError(ConnectError):
-    """The broker answers, the plug does not."""
+class _NoStateError(ConnectError):
+    """The broker is reachable, but the plug published no state."""
 
 
-def _field(text: str, path: str) -> Any:
-    """A field of the JSON, dots between levels; the text itself for no path; None if it is not there."""
+def _json_field(text: str, path: str) -> Any:
+    """Return the JSON field at a dotted path, or None if it is missing. An empty path returns the whole text."""
     if not path:
         return text
     try:
-        found: Any = json.loads(text)
+        value: Any = json.loads(text)
     except (ValueError, RecursionError):
         return None
     for name in path.split("."):
-        found = found.get(name) if isinstance(found, dict) else None
-    return found
+        value = value.get(name) if isinstance(value, dict) else None
+    return value

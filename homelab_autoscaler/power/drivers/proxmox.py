@@ -1,7 +1,7 @@
-"""A virtual machine of Proxmox VE.
+"""Driver for a virtual machine on Proxmox VE.
 
-Every command starts a task, whose end says whether it worked; the machine's own status says whether it is so.
-Source: the API viewer of Proxmox VE, /nodes/{node}/qemu/{vmid}/status and /nodes/{node}/tasks.
+Each command starts a task. The task's exit status shows whether the command failed, and the VM's status confirms the
+result. See /nodes/{node}/qemu/{vmid}/status and /nodes/{node}/tasks in the Proxmox VE API viewer.
 """
 
 from __future__ import annotations
@@ -10,69 +10,76 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from homelab_api.drivers import Proxmox
-from homelab_autoscaler.power.driver import Driver, FailedError, RefusedError, Says, SettingError, Tools
-from homelab_autoscaler.power.web import WebClient
+from homelab_autoscaler.power.driver import (
+    CommandFailedError,
+    CommandRejectedError,
+    Driver,
+    DriverContext,
+    PowerState,
+    SettingError,
+)
+from homelab_autoscaler.power.http_client import DeviceClient
 
-_STATES: Final = {"running": Says.ON, "stopped": Says.OFF}
-_LONGEST: Final = 3600
-"""Seconds for which the guest may take to go: this Job decides when it was long enough."""
+_STATES: Final = {"running": PowerState.ON, "stopped": PowerState.OFF}
+_SHUTDOWN_TIMEOUT: Final = 3600
+"""Seconds that Proxmox gives the guest to shut down. This is long because the Job applies its own timeout."""
 
 
 class ProxmoxDriver(Driver):
-    """One virtual machine."""
+    """Controls one virtual machine."""
 
     model = Proxmox
 
-    def __init__(self, settings: Proxmox, tools: Tools) -> None:
-        super().__init__(settings, tools)
-        name, token = (tools.secret(settings.secret_name, key) for key in ("tokenId", "token"))
-        self._web = WebClient(settings, tools, {"Authorization": f"PVEAPIToken={name}={token}"})
-        self._node = f"/api2/json/nodes/{quote(settings.node, safe='')}"
-        self._machine = f"{self._node}/qemu/{settings.vmid}/status"
-        self._what = f"virtual machine {settings.vmid} on node {settings.node}"
+    def __init__(self, settings: Proxmox, context: DriverContext) -> None:
+        super().__init__(settings, context)
+        name, token = (context.secret(settings.secret_name, key) for key in ("tokenId", "token"))
+        self._web = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={name}={token}"})
+        self._node_path = f"/api2/json/nodes/{quote(settings.node, safe='')}"
+        self._status_path = f"{self._node_path}/qemu/{settings.vmid}/status"
+        self._description = f"virtual machine {settings.vmid} on node {settings.node}"
         self._task = ""
 
-    def read(self) -> Says:
-        """The machine's status; a task that failed is told once."""
+    def read(self) -> PowerState:
+        """Return the VM's state. If the last command's task failed, raise `CommandFailedError` once."""
         if self._task:
-            task = self._data(f"{self._node}/tasks/{quote(self._task, safe='')}/status")
+            task = self._get_data(f"{self._node_path}/tasks/{quote(self._task, safe='')}/status")
             if task.get("status") == "stopped":
-                self._task, end = "", str(task.get("exitstatus"))
-                if end != "OK" and not end.startswith("WARNINGS"):
-                    raise FailedError(f"Proxmox says of its task: {end}")
-        return _STATES.get(str(self._data(f"{self._machine}/current").get("status")), Says.UNKNOWN)
+                self._task, exit_status = "", str(task.get("exitstatus"))
+                if exit_status != "OK" and not exit_status.startswith("WARNINGS"):
+                    raise CommandFailedError(f"Proxmox says of its task: {exit_status}")
+        return _STATES.get(str(self._get_data(f"{self._status_path}/current").get("status")), PowerState.UNKNOWN)
 
-    def switch_on(self) -> None:
-        """Start it."""
-        self._say("start", {})
+    def power_on(self) -> None:
+        """Start the VM."""
+        self._send_command("start", {})
 
-    def switch_off(self) -> None:
-        """Ask the guest to go: by its agent, else by its power button."""
-        self._say("shutdown", {"timeout": _LONGEST})
+    def power_off(self) -> None:
+        """Shut down the guest through its agent, or through ACPI if it has no agent."""
+        self._send_command("shutdown", {"timeout": _SHUTDOWN_TIMEOUT})
 
-    def cut(self) -> None:
-        """Stop it; a request to go that is still under way would hold the machine's lock."""
+    def force_off(self) -> None:
+        """Stop the VM. This overrules a pending shutdown, which would hold the VM's lock."""
         try:
-            self._say("stop", {"overrule-shutdown": 1})
-        except RefusedError as error:
+            self._send_command("stop", {"overrule-shutdown": 1})
+        except CommandRejectedError as error:
             if "overrule" not in str(error):
                 raise
-            self._say("stop", {})  # Proxmox VE before 8.2 knows no such parameter
+            self._send_command("stop", {})  # Proxmox VE before 8.2 does not have this parameter.
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
         self._web.close()
 
-    def _say(self, command: str, form: dict[str, int]) -> None:
-        body = self._web.request("POST", f"{self._machine}/{command}", form=form).body
+    def _send_command(self, command: str, form: dict[str, int]) -> None:
+        body = self._web.request("POST", f"{self._status_path}/{command}", form=form).body
         self._task = str(body.get("data") or "") if isinstance(body, dict) else ""
 
-    def _data(self, path: str) -> dict[str, Any]:
+    def _get_data(self, path: str) -> dict[str, Any]:
         try:
             body = self._web.get(path).body
-        except RefusedError as error:
+        except CommandRejectedError as error:
             if "does not exist" in str(error) or "no such" in str(error):
-                raise SettingError(f"there is no {self._what} ({error}): check node and vmid") from error
+                raise SettingError(f"there is no {self._description} ({error}): check node and vmid") from error
             raise
         data = body.get("data") if isinstance(body, dict) else None
         if not isinstance(data, dict):

@@ -1,8 +1,7 @@
-"""An outlet of a switched power distribution unit.
+"""Driver for an outlet of a switched PDU with SNMP v2c or v3.
 
-No vendor MIB is loaded, because the numeric OIDs below are all that is needed. Version 2c
-has no login: a unit that is away and one that does not know the community are silent alike.
-Source: PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB, PDU2-MIB (Raritan); RFC 3416, RFC 3414.
+No vendor MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB and
+PDU2-MIB (Raritan). See RFC 3416 and RFC 3414.
 """
 
 from __future__ import annotations
@@ -19,23 +18,23 @@ from pysnmp.proto import errind
 
 from homelab_api.drivers import Snmp, SnmpProfile
 from homelab_autoscaler.power.driver import (
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
     Driver,
-    RefusedError,
-    Says,
+    DriverContext,
+    PowerState,
     SettingError,
-    Tools,
-    UnprovenError,
+    UnconfirmedError,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_TRIES: Final = 3
-_WAIT: Final = 2.0
-_NO_RIGHT: Final = frozenset({4, 6, 16, 17})
-"""readOnly, noAccess, authorizationError, notWritable."""
+_MAX_ATTEMPTS: Final = 3
+_RESPONSE_TIMEOUT: Final = 2.0
+_PERMISSION_ERRORS: Final = frozenset({4, 6, 16, 17})
+"""The SNMP errors readOnly, noAccess, authorizationError and notWritable."""
 _LOGIN_ERRORS: Final = (
     errind.UnknownUserName,
     errind.WrongDigest,
@@ -45,19 +44,19 @@ _LOGIN_ERRORS: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class _Outlet:
-    """Where a make keeps its outlets: names end with the outlet's number, which stands for {}.
+class _OutletOids:
+    """A vendor's OIDs for one outlet. In each OID, {} stands for the outlet number.
 
     Attributes:
-        state: is read.
-        states: what it says; a unit that switches with a delay has words for that.
-        on: written with its value.
-        off: written with its value.
-        watts: is read; only units that meter each outlet have it.
+        state: The OID of the outlet state.
+        states: The meaning of each state value. Some PDUs have extra values for a delayed command.
+        on: The OID and value that turn the outlet on.
+        off: The OID and value that turn the outlet off.
+        watts: The OID of the power draw. Only PDUs that meter each outlet have it.
     """
 
     state: str
-    states: Mapping[int, Says]
+    states: Mapping[int, PowerState]
     on: tuple[str, int]
     off: tuple[str, int]
     watts: str
@@ -67,20 +66,22 @@ _APC: Final = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{}"
 _CPS: Final = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{}"
 _EATON: Final = "1.3.6.1.4.1.534.6.6.7.6"
 _RARITAN: Final = "1.3.6.1.4.1.13742.6.4.1.2.1"
-_ONE_TWO: Final = {1: Says.ON, 2: Says.OFF}
-_PROFILES: Final[Mapping[SnmpProfile, _Outlet]] = {
-    SnmpProfile.APC: _Outlet(_APC, _ONE_TWO, (_APC, 1), (_APC, 2), "1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}"),
-    SnmpProfile.CYBERPOWER: _Outlet(_CPS, _ONE_TWO, (_CPS, 1), (_CPS, 2), "1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}"),
-    SnmpProfile.EATON: _Outlet(
+_COMMON_STATES: Final = {1: PowerState.ON, 2: PowerState.OFF}
+_PROFILES: Final[Mapping[SnmpProfile, _OutletOids]] = {
+    SnmpProfile.APC: _OutletOids(_APC, _COMMON_STATES, (_APC, 1), (_APC, 2), "1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}"),
+    SnmpProfile.CYBERPOWER: _OutletOids(
+        _CPS, _COMMON_STATES, (_CPS, 1), (_CPS, 2), "1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}"
+    ),
+    SnmpProfile.EATON: _OutletOids(
         f"{_EATON}.6.1.2.0.{{}}",
-        {0: Says.OFF, 1: Says.ON, 2: Says.ON, 3: Says.OFF},
+        {0: PowerState.OFF, 1: PowerState.ON, 2: PowerState.ON, 3: PowerState.OFF},
         (f"{_EATON}.6.1.4.0.{{}}", 0),
         (f"{_EATON}.6.1.3.0.{{}}", 0),
         f"{_EATON}.5.1.3.0.{{}}",
     ),
-    SnmpProfile.RARITAN: _Outlet(
+    SnmpProfile.RARITAN: _OutletOids(
         f"{_RARITAN}.3.1.{{}}",
-        {7: Says.ON, 8: Says.OFF},
+        {7: PowerState.ON, 8: PowerState.OFF},
         (f"{_RARITAN}.2.1.{{}}", 1),
         (f"{_RARITAN}.2.1.{{}}", 0),
         "1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{}.5",
@@ -89,67 +90,67 @@ _PROFILES: Final[Mapping[SnmpProfile, _Outlet]] = {
 
 
 class SnmpDriver(Driver):
-    """One outlet."""
+    """Controls one outlet of a PDU."""
 
     model = Snmp
-    relay: ClassVar[bool] = True
+    is_relay: ClassVar[bool] = True
 
-    def __init__(self, settings: Snmp, tools: Tools) -> None:
-        super().__init__(settings, tools)
+    def __init__(self, settings: Snmp, context: DriverContext) -> None:
+        super().__init__(settings, context)
         self._settings = settings
         self._outlet = _PROFILES[settings.profile]
-        self._client = _SnmpClient(settings, tools)
+        self._client = _SnmpClient(settings, context)
 
-    def read(self) -> Says:
-        """The outlet's state."""
-        found = self._ask(self._outlet.state, None)
-        if found is None:
+    def read(self) -> PowerState:
+        """Return the outlet's state."""
+        result = self._request(self._outlet.state, None)
+        if result is None:
             raise SettingError(f"the unit has no outlet {self._settings.outlet}: check outlet and profile")
-        return self._outlet.states.get(found, Says.UNKNOWN)
+        return self._outlet.states.get(result, PowerState.UNKNOWN)
 
-    def switch_on(self) -> None:
-        """Outlet on, without a delay."""
-        self._ask(*self._outlet.on)
+    def power_on(self) -> None:
+        """Turn the outlet on immediately."""
+        self._request(*self._outlet.on)
 
-    def switch_off(self) -> None:
-        """Outlet off, without a delay."""
-        self._ask(*self._outlet.off)
+    def power_off(self) -> None:
+        """Turn the outlet off immediately."""
+        self._request(*self._outlet.off)
 
     def watts(self) -> float | None:
-        """What the outlet's meter shows."""
-        return self._ask(self._outlet.watts, None)
+        """Return the outlet's power draw."""
+        return self._request(self._outlet.watts, None)
 
     def close(self) -> None:
-        """Close the port."""
+        """Close the SNMP client."""
         self._client.close()
 
-    def _ask(self, name: str, value: int | None) -> int | None:
+    def _request(self, oid: str, value: int | None) -> int | None:
         try:
-            error, found = self._client.request(name.format(self._settings.outlet), value)
+            error, result = self._client.request(oid.format(self._settings.outlet), value)
         except ConnectError as failure:
             if value is None:
                 raise
-            raise UnprovenError(f"no answer to the command: {failure}") from failure
-        if error in _NO_RIGHT:
+            raise UnconfirmedError(f"no answer to the command: {failure}") from failure
+        if error in _PERMISSION_ERRORS:
             raise CredentialsError("the unit lets this login only read: give it the right to write")
-        if error == 2:  # noSuchName, as version 1 says it
+        if error == 2:  # noSuchName, the SNMP v1 error for an unknown OID.
             return None
         if error:
-            raise RefusedError(f"the unit refuses (SNMP error {error})")
-        return found
+            raise CommandRejectedError(f"the unit refuses (SNMP error {error})")
+        return result
 
 
 class _SnmpClient:
     """A blocking pysnmp client. It uses v2c if the Secret has a community, and otherwise v3 with SHA-1 and AES-128."""
 
-    def __init__(self, settings: Snmp, tools: Tools) -> None:
+    def __init__(self, settings: Snmp, context: DriverContext) -> None:
         self._host, self._port = settings.address, settings.port
-        community = tools.optional_secret(settings.secret_name, "community")
+        community = context.optional_secret(settings.secret_name, "community")
         if community is not None:
             self._login = hlapi.CommunityData("pdu", community)
         else:
             self._login = hlapi.UsmUserData(
-                *(tools.secret(settings.secret_name, key) for key in ("username", "authPassword", "privPassword")),
+                *(context.secret(settings.secret_name, key) for key in ("username", "authPassword", "privPassword")),
                 authProtocol=hlapi.USM_AUTH_HMAC96_SHA,
                 privProtocol=hlapi.USM_PRIV_CFB128_AES,
             )
@@ -184,7 +185,7 @@ class _SnmpClient:
         loop = asyncio.get_running_loop()
         family, _, _, _, address = (await loop.getaddrinfo(self._host, self._port, type=socket.SOCK_DGRAM))[0]
         transport = hlapi.Udp6TransportTarget if family == socket.AF_INET6 else hlapi.UdpTransportTarget
-        target = await transport.create(address[:2], timeout=_WAIT, retries=_TRIES - 1)
+        target = await transport.create(address[:2], timeout=_RESPONSE_TIMEOUT, retries=_MAX_ATTEMPTS - 1)
         binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid), *(() if value is None else (hlapi.Integer(value),)))
         command = hlapi.get_cmd if value is None else hlapi.set_cmd
         return await command(self._engine, self._login, target, hlapi.ContextData(), binding, lookupMib=False)

@@ -1,7 +1,7 @@
-"""A command over SSH: on the machine itself, which then falls silent, or on a host that switches it.
+"""Driver that runs a command over SSH, either on the machine itself or on another host that controls it.
 
-Nothing is said to a host whose key is not the one in the slot, and nothing of the user's own files is read.
-Source: RFC 4253 section 8, RFC 4254 section 6.10.
+The host key must match the one in the slot. No SSH configuration, agent or key of the local user is used. See RFC 4253
+section 8 and RFC 4254 section 6.10.
 """
 
 from __future__ import annotations
@@ -16,43 +16,43 @@ import asyncssh
 
 from homelab_api.drivers import Ssh
 from homelab_autoscaler.power.driver import (
+    CommandFailedError,
+    CommandRejectedError,
     ConnectError,
     CredentialsError,
     Driver,
-    FailedError,
-    RefusedError,
-    Says,
+    DriverContext,
+    PowerState,
     SettingError,
-    Tools,
 )
 
 _POWER_OFF: Final = (
     "sh -c 'if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi; "
     '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"\''
 )
-_CONNECT: Final = 5.0
-_LOGIN: Final = 15.0
-_COMMAND: Final = 60.0
-_NOT_RUN: Final = frozenset({126, 127})
-"""Exit codes of a shell that could not run the command."""
-_SILENT: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
-_LONGEST: Final = 120
+_CONNECT_TIMEOUT: Final = 5.0
+_LOGIN_TIMEOUT: Final = 15.0
+_COMMAND_TIMEOUT: Final = 60.0
+_NOT_RUN_CODES: Final = frozenset({126, 127})
+"""Exit codes with which a shell reports that it could not run the command."""
+_NO_RESPONSE_ERRNOS: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
+_MAX_EXCERPT_LENGTH: Final = 120
 
 
 class SshDriver(Driver):
-    """One host."""
+    """Runs power commands on one SSH host."""
 
     model = Ssh
-    silence_proves: ClassVar[bool] = True
+    no_response_means_off: ClassVar[bool] = True
 
-    def __init__(self, settings: Ssh, tools: Tools) -> None:
-        super().__init__(settings, tools)
+    def __init__(self, settings: Ssh, context: DriverContext) -> None:
+        super().__init__(settings, context)
         self._settings = settings
-        self._where = f"{settings.host}:{settings.port}"
+        self._address = f"{settings.host}:{settings.port}"
         name = settings.secret_name
         try:
             self._key = asyncssh.import_private_key(
-                tools.secret(name, "ssh-privatekey"), tools.optional_secret(name, "passphrase")
+                context.secret(name, "ssh-privatekey"), context.optional_secret(name, "passphrase")
             )
         except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError):
             raise SettingError(
@@ -62,54 +62,54 @@ class SshDriver(Driver):
             self._host_key = asyncssh.import_public_key(settings.host_key)
         except asyncssh.KeyImportError as error:
             raise SettingError("hostKey is no public key: `homelab-autoscaler power hostkey HOST` prints it") from error
-        # The library asks who runs it and where their home is; a container's user has neither name nor home.
+        # asyncssh looks up the user's name and home directory, and the container's user has neither.
         os.environ.setdefault("LOGNAME", "homelab-autoscaler")
         os.environ.setdefault("HOME", "/nonexistent")
         self._loop = asyncio.Runner()
         self._connection: asyncssh.SSHClientConnection | None = None
-        self._told = False
+        self._command_sent = False
 
-    def read(self) -> Says:
-        """Before the command whether we may log in, afterwards whether anybody is there."""
+    def read(self) -> PowerState:
+        """Check the login before the command is sent. Afterwards, check only whether the port responds."""
         if self._settings.other_host:
-            if not self._told:
+            if not self._command_sent:
                 self._log_in()
-            return Says.UNKNOWN
+            return PowerState.UNKNOWN
         try:
-            if self._told:
-                return self._knock()
+            if self._command_sent:
+                return self._probe_port()
             self._log_in()
-        except _SilentError:
-            return Says.SILENT
-        return Says.ON
+        except _NoResponseError:
+            return PowerState.NO_RESPONSE
+        return PowerState.ON
 
-    def switch_on(self) -> None:
-        """Run the command on the host that switches the machine."""
+    def power_on(self) -> None:
+        """Run the command on the other host that controls the machine."""
         if not self._settings.other_host:
             raise SettingError("a machine that is off runs no command: name the host that switches it, and otherHost")
         self._run(self._settings.command)
 
-    def switch_off(self) -> None:
-        """Run the command."""
+    def power_off(self) -> None:
+        """Run the configured command, or `poweroff` by default."""
         self._run(self._settings.command or _POWER_OFF)
 
-    def unseen(self) -> str:
-        """The other host's word counts."""
+    def explain_unknown_state(self) -> str:
+        """Explain that the command's exit status is the only evidence."""
         return f"the command on {self._settings.host} ended well"
 
     def close(self) -> None:
-        """Log out."""
+        """Close the connection."""
         if self._connection is not None:
             self._connection.abort()
         self._loop.close()
 
     def _log_in(self) -> asyncssh.SSHClientConnection:
         if self._connection is None or self._connection.is_closed():
-            self._knock()
-            self._connection = self._loop.run(self._connected())
+            self._probe_port()
+            self._connection = self._loop.run(self._connect())
         return self._connection
 
-    async def _connected(self) -> asyncssh.SSHClientConnection:
+    async def _connect(self) -> asyncssh.SSHClientConnection:
         try:
             return await asyncssh.connect(
                 self._settings.host,
@@ -120,75 +120,83 @@ class SshDriver(Driver):
                 config=None,
                 agent_path=None,
                 preferred_auth="publickey",
-                connect_timeout=_LOGIN,
+                connect_timeout=_LOGIN_TIMEOUT,
             )
         except (asyncssh.HostKeyNotVerifiable, asyncssh.KeyExchangeFailed) as error:
             raise CredentialsError(
-                f"{self._where} does not have the key in hostKey: if it was installed anew, take its new one from "
+                f"{self._address} does not have the key in hostKey: if it was installed anew, take its new one from "
                 "`homelab-autoscaler power hostkey`"
             ) from error
         except asyncssh.PermissionDenied as error:
             raise CredentialsError(
-                f"{self._where} does not let {self._settings.user} in with this key: add its public half to "
+                f"{self._address} does not let {self._settings.user} in with this key: add its public half to "
                 "authorized_keys"
             ) from error
         except (OSError, asyncssh.Error) as error:
-            said = self._excerpt(f"{type(error).__name__}: {error}")
-            raise ConnectError(f"{self._where} answers, and lets nobody log in ({said})") from error
+            detail = self._excerpt(f"{type(error).__name__}: {error}")
+            raise ConnectError(f"{self._address} answers, and lets nobody log in ({detail})") from error
 
-    def _nobody(self, error: Exception) -> ConnectError:
-        """Nobody there at all, which a machine that is off looks like, or somebody who does not want us."""
-        said = self._excerpt(f"{type(error).__name__}: {error}")
-        silent = isinstance(error, TimeoutError) or (isinstance(error, OSError) and error.errno in _SILENT)
-        kind = _SilentError if silent and not self._settings.other_host else ConnectError
-        return kind(f"no SSH server answers at {self._where} ({said}): check host, port and network")
+    def _connection_error(self, error: Exception) -> ConnectError:
+        """Classify a failed connection. A timeout is what a machine that is off looks like, but a refusal is not."""
+        detail = self._excerpt(f"{type(error).__name__}: {error}")
+        no_response = isinstance(error, TimeoutError) or (
+            isinstance(error, OSError) and error.errno in _NO_RESPONSE_ERRNOS
+        )
+        error_class = _NoResponseError if no_response and not self._settings.other_host else ConnectError
+        return error_class(f"no SSH server answers at {self._address} ({detail}): check host, port and network")
 
     def _excerpt(self, text: str) -> str:
-        return self.tools.redactor.excerpt(text, _LONGEST)
+        return self.context.redactor.excerpt(text, _MAX_EXCERPT_LENGTH)
 
-    def _knock(self) -> Says:
-        """Whether the port still answers; logging in would be refused while a system goes."""
+    def _probe_port(self) -> PowerState:
+        """Check that the port accepts connections. A system that is shutting down would reject a login."""
         try:
-            socket.create_connection((self._settings.host, self._settings.port), _CONNECT).close()
+            socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
         except OSError as error:
-            raise self._nobody(error) from error
-        return Says.ON
+            raise self._connection_error(error) from error
+        return PowerState.ON
 
     def _run(self, command: str) -> None:
         connection = self._log_in()
-        self._told = True
+        self._command_sent = True
         try:
-            # Another host's command waits for the machine; the Job's own end is its limit.
-            patience = None if self._settings.other_host else _COMMAND
-            done = self._loop.run(_carried_out(connection, command, patience))
+            # A command on another host may wait for the machine, so only the Job's timeout limits it.
+            limit = None if self._settings.other_host else _COMMAND_TIMEOUT
+            result = self._loop.run(_execute(connection, command, limit))
         except asyncssh.ChannelOpenError as error:
-            self._told = False
-            raise RefusedError(f"{self._where} runs no commands for {self._settings.user} ({error.reason})") from error
+            self._command_sent = False
+            raise CommandRejectedError(
+                f"{self._address} runs no commands for {self._settings.user} ({error.reason})"
+            ) from error
         except (asyncssh.Error, OSError) as error:
             if self._settings.other_host:
-                raise FailedError(f"{self._where} did not say how the command ended") from error
-            return  # a system that goes closes the connection before it answers
-        status = done.exit_status
+                raise CommandFailedError(f"{self._address} did not say how the command ended") from error
+            return  # A system that shuts down may close the connection before it sends the exit status.
+        status = result.exit_status
         if status == 0 or (status is None and not self._settings.other_host):
             return
-        lines = str(done.stderr or "").strip().splitlines()
-        said = f"the command on {self._where} ended with {status}" + (f": {self._excerpt(lines[-1])}" if lines else "")
-        if status in _NOT_RUN or not self._settings.command:
-            self._told = False
-            raise RefusedError(f"{said}: check the rights of {self._settings.user}")
-        raise FailedError(said)
+        lines = str(result.stderr or "").strip().splitlines()
+        detail = f"the command on {self._address} ended with {status}" + (
+            f": {self._excerpt(lines[-1])}" if lines else ""
+        )
+        if status in _NOT_RUN_CODES or not self._settings.command:
+            self._command_sent = False
+            raise CommandRejectedError(f"{detail}: check the rights of {self._settings.user}")
+        raise CommandFailedError(detail)
 
 
-class _SilentError(ConnectError):
-    """Not even a refusal came back."""
+class _NoResponseError(ConnectError):
+    """The host sent no response at all, not even a TCP reset."""
 
 
-async def _carried_out(
-    connection: asyncssh.SSHClientConnection, command: str, patience: float | None
+async def _execute(
+    connection: asyncssh.SSHClientConnection, command: str, limit: float | None
 ) -> asyncssh.SSHCompletedProcess:
     try:
-        async with asyncio.timeout(_COMMAND):  # the library's own limit begins only when the command runs
+        async with asyncio.timeout(_COMMAND_TIMEOUT):  # asyncssh's own timeout starts only once the command is running.
             process: asyncssh.SSHClientProcess[str] = await connection.create_process(command, stdin=asyncssh.DEVNULL)
     except TimeoutError as error:
-        raise FailedError("the host let us log in, and did not say whether it took the command: look at it") from error
-    return await process.wait(check=False, timeout=patience)
+        raise CommandFailedError(
+            "the host let us log in, and did not say whether it took the command: look at it"
+        ) from error
+    return await process.wait(check=False, timeout=limit)

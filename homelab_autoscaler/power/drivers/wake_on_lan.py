@@ -1,10 +1,10 @@
-"""Wake-on-LAN: a magic packet to the machine's network card.
+"""Driver that sends a Wake-on-LAN magic packet to the machine's network card.
 
-Nothing answers such a packet, so this driver proves nothing; the machine's node does when it registers. A wake packet
-is a broadcast, which no router passes on: the Job runs in the network of a node that is on the machine's own.
+The packet gets no reply, so only the registration of the Node confirms the boot. Routers do not forward broadcasts, so
+the Job uses the host network of a node in the machine's subnet.
 
-The packet is made and sent here, in a few lines: `wakeonlan` names an interface by its address, so that one without an
-address, or the second one of a network, could not be sent from.
+The `wakeonlan` package is not used, because it selects an interface by IP address. It cannot send from an interface
+without an address, or from the second interface in a subnet.
 """
 
 from __future__ import annotations
@@ -18,92 +18,89 @@ from ipaddress import IPv4Interface, ip_address
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.drivers import WakeOnLan
-from homelab_autoscaler.power.driver import ConnectError, Driver, Says, SettingError, Tools
-from homelab_autoscaler.power.links import links, outward
-from homelab_autoscaler.power.neighbour import card_of
+from homelab_autoscaler.power.driver import ConnectError, Driver, DriverContext, PowerState, SettingError
+from homelab_autoscaler.power.network import external_interfaces, list_interfaces, lookup_mac
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from ipaddress import IPv6Interface
 
-    from homelab_autoscaler.power.links import Link
+    from homelab_autoscaler.power.network import NetworkInterface
 
-PACKETS: Final = 3
-"""A sleeping card may miss one."""
-_PAUSE: Final = 1.0
-_EVERYBODY: Final = "255.255.255.255"
-_PAIR: Final = 31
-"""Length of the prefix from which on a network has no broadcast address."""
-_PACKET_INFO: Final = 8
-"""IP_PKTINFO: the interface by which a packet leaves. Unlike binding a socket to it, any user may say so."""
+PACKET_COUNT: Final = 3
+"""The packet is repeated because a sleeping network card may miss one."""
+_PACKET_INTERVAL: Final = 1.0
+_LIMITED_BROADCAST: Final = "255.255.255.255"
+_POINT_TO_POINT_PREFIX: Final = 31
+"""Networks with this prefix length or longer have no broadcast address."""
+_IP_PKTINFO: Final = 8
+"""IP_PKTINFO selects the outgoing interface. Unlike binding the socket to an interface, it needs no privileges."""
 _PASSWORD: Final = re.compile(r"([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}")
 
 
-class Target(WakeOnLan):
-    """What the slot says, and what the manager knows beside it."""
+class WakeTarget(WakeOnLan):
+    """The slot's Wake-on-LAN settings, plus what the operator knows about the machine."""
 
     last_address: str = ""
-    """The address that the machine's node had when it was last ready."""
+    """The IP address that the machine's Node had when it was last ready."""
 
 
-class Route(NamedTuple):
-    """Where packets go: by which interface (0: as the host routes them), to which address."""
+class WakeRoute(NamedTuple):
+    """A destination address and the index of the outgoing interface. Index 0 uses the host's routing table."""
 
     link: int
     address: str
 
 
 class WakeOnLanDriver(Driver):
-    """One network card."""
+    """Wakes one machine through its network card."""
 
-    model = Target
+    model = WakeTarget
 
-    def __init__(self, settings: Target, tools: Tools) -> None:
-        super().__init__(settings, tools)
+    def __init__(self, settings: WakeTarget, context: DriverContext) -> None:
+        super().__init__(settings, context)
         self._settings = settings
         self._packet = magic_packet(settings.mac, self._password(settings.secure_on_secret_name))
 
-    def read(self) -> Says:
-        """Nobody can be asked."""
-        return Says.UNKNOWN
+    def read(self) -> PowerState:
+        """Return UNKNOWN, because Wake-on-LAN cannot report the power state."""
+        return PowerState.UNKNOWN
 
-    def answer(self, says: Says) -> str:
-        """Of power nothing is known here; but the card of a machine that runs can be found."""
-        del says
+    def describe_state(self, state: PowerState) -> str:
+        """Report the MAC address behind the machine's last IP address, which works only while it is on."""
+        del state
         address = self._settings.last_address
         if not address:
             return "its address is not known: ask again when the machine serves"
-        card = card_of(address, self.tools.clock)
-        return (
-            f"{address} has the card {card}" if card else f"nobody beside this node has {address}: is the machine on?"
-        )
+        mac = lookup_mac(address, self.context.clock)
+        return f"{address} has the card {mac}" if mac else f"nobody beside this node has {address}: is the machine on?"
 
-    def switch_on(self) -> None:
-        """Send the packets, a second apart; none after the Job was asked to end."""
+    def power_on(self) -> None:
+        """Send the packets one second apart. Stop early if the Job is asked to terminate."""
         try:
-            found = links()
+            interfaces = list_interfaces()
         except OSError as error:
             raise ConnectError(
                 f"this node does not tell its interfaces ({error.strerror}): use another node"
             ) from error
-        routes = routes_to(self._settings, found)
-        for number in range(PACKETS):
+        routes = routes_to(self._settings, interfaces)
+        for number in range(PACKET_COUNT):
             if number:
-                self.tools.clock.wait(_PAUSE)
-            refused = [why for route in routes if (why := self._send(route)) is not None]
-            if len(refused) == len(routes) and not number:
+                self.context.clock.wait(_PACKET_INTERVAL)
+            errors = [code for route in routes if (code := self._send(route)) is not None]
+            if len(errors) == len(routes) and not number:
                 raise ConnectError(
-                    f"no wake packet left this node ({os.strerror(refused[0])}): check its network, or set broadcast "
+                    f"no wake packet left this node ({os.strerror(errors[0])}): check its network, or set broadcast "
                     "or interface"
                 )
 
-    def _send(self, route: Route) -> int | None:
-        """One packet; what kept it from leaving, None if it left."""
-        leaves_by = [(socket.IPPROTO_IP, _PACKET_INFO, struct.pack("=i8x", route.link))] if route.link else []
+    def _send(self, route: WakeRoute) -> int | None:
+        """Send one packet. Return None on success, or the errno."""
+        ancillary_data = [(socket.IPPROTO_IP, _IP_PKTINFO, struct.pack("=i8x", route.link))] if route.link else []
         try:
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
                 sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-                sender.sendmsg([self._packet], leaves_by, 0, (route.address, self._settings.port))
+                sender.sendmsg([self._packet], ancillary_data, 0, (route.address, self._settings.port))
         except socket.gaierror as error:
             raise SettingError(f'broadcast "{route.address}" has no IPv4 address: write the address itself') from error
         except OSError as error:
@@ -113,47 +110,54 @@ class WakeOnLanDriver(Driver):
     def _password(self, secret: str | None) -> str:
         if secret is None:
             return ""
-        found = self.tools.secret(secret, "secureOn").strip()
-        if not _PASSWORD.fullmatch(found):
+        password = self.context.secret(secret, "secureOn").strip()
+        if not _PASSWORD.fullmatch(password):
             raise SettingError(f'secureOn of Secret "{secret}" is not six pairs like 01:23:45:67:89:ab: correct it')
-        return found
+        return password
 
 
 def magic_packet(mac: str, password: str = "") -> bytes:
-    """Six times FF, the card's address sixteen times, then its password if it has one.
+    """Build a magic packet: six 0xFF bytes, the MAC address sixteen times, and the optional password.
 
     Args:
-        mac: six pairs of hexadecimal digits, with colons or hyphens between them.
-        password: of the same form; "" for none.
+        mac: Six pairs of hexadecimal digits, separated by colons or hyphens.
+        password: The SecureOn password in the same format, or "".
     """
-    card, secret = (bytes.fromhex(text.replace(":", "").replace("-", "")) for text in (mac, password))
-    return b"\xff" * 6 + card * 16 + secret
+    mac_bytes, secret = (bytes.fromhex(text.replace(":", "").replace("-", "")) for text in (mac, password))
+    return b"\xff" * 6 + mac_bytes * 16 + secret
 
 
-def routes_to(settings: Target, found: Sequence[Link]) -> list[Route]:
-    """Where to send packets, so that one of them is on the machine's network.
+def routes_to(settings: WakeTarget, interfaces: Sequence[NetworkInterface]) -> list[WakeRoute]:
+    """Return the routes on which to send packets so that one reaches the machine's network.
 
-    By the interface that the slot names; else by those in the network in which the machine was last; else by every one
-    that leads out of this node. To the broadcast address of the slot, else to that of the interface's network.
+    The interface is the one that the slot names. Otherwise it is each interface in the subnet of the machine's last
+    address, or failing that, each external interface. The destination is the slot's broadcast address, or the broadcast
+    address of the interface's subnet.
 
     Raises:
-        SettingError: the slot names an interface that is not there or not up, or none leads out.
+        SettingError: The named interface is missing or down, or the node has no external interface.
     """
     if settings.interface:
-        chosen = [_named(settings.interface, found)]
-    elif settings.broadcast not in {None, _EVERYBODY}:
-        return [Route(0, str(settings.broadcast))]
+        chosen = [_find_interface(settings.interface, interfaces)]
+    elif settings.broadcast not in {None, _LIMITED_BROADCAST}:
+        return [WakeRoute(0, str(settings.broadcast))]
     else:
-        chosen = [link for link in found if link.up and _near(link, settings.last_address)] or outward(found)
+        chosen = [
+            link for link in interfaces if link.up and _addresses_in_subnet(link, settings.last_address)
+        ] or external_interfaces(interfaces)
         if not chosen:
             raise SettingError("no interface of this node leads to a network: set interface to one of its interfaces")
     if settings.broadcast:
-        return [Route(link.index, settings.broadcast) for link in chosen]
-    return [Route(link.index, address) for link in chosen for address in _broadcasts(link, settings.last_address)]
+        return [WakeRoute(link.index, settings.broadcast) for link in chosen]
+    return [
+        WakeRoute(link.index, address)
+        for link in chosen
+        for address in _broadcast_addresses(link, settings.last_address)
+    ]
 
 
-def _named(name: str, found: Iterable[Link]) -> Link:
-    by_name = {link.name: link for link in found}
+def _find_interface(name: str, interfaces: Iterable[NetworkInterface]) -> NetworkInterface:
+    by_name = {link.name: link for link in interfaces}
     if name not in by_name:
         raise SettingError(f'this node has no interface "{name}": set interface to one of {", ".join(sorted(by_name))}')
     if not by_name[name].up:
@@ -161,8 +165,8 @@ def _named(name: str, found: Iterable[Link]) -> Link:
     return by_name[name]
 
 
-def _near(link: Link, address: str) -> list[IPv4Interface | IPv6Interface]:
-    """The link's own addresses in the network of an address. It is a hint: one that cannot be read leads nowhere."""
+def _addresses_in_subnet(link: NetworkInterface, address: str) -> list[IPv4Interface | IPv6Interface]:
+    """Return the interface's addresses that are in the same subnet as `address`. An invalid address has none."""
     try:
         machine = ip_address(address)
     except ValueError:
@@ -170,11 +174,13 @@ def _near(link: Link, address: str) -> list[IPv4Interface | IPv6Interface]:
     return [own for own in link.addresses if machine in own.network]
 
 
-def _broadcasts(link: Link, address: str) -> list[str]:
-    """Where a link's packets go: to the network of the address, else to each of its networks.
+def _broadcast_addresses(link: NetworkInterface, address: str) -> list[str]:
+    """Return the broadcast address of the subnet of `address`, or else those of all the interface's subnets.
 
-    One without such an address (IPv6 alone, none at all, a network of two) still reaches everybody beside it.
+    An interface without an IPv4 subnet that supports broadcasts uses 255.255.255.255.
     """
-    near = [own for own in _near(link, address) if isinstance(own, IPv4Interface)]
-    own = near or [one for one in link.addresses if isinstance(one, IPv4Interface)]
-    return sorted({str(one.network.broadcast_address) for one in own if one.network.prefixlen < _PAIR}) or [_EVERYBODY]
+    in_subnet = [own for own in _addresses_in_subnet(link, address) if isinstance(own, IPv4Interface)]
+    own = in_subnet or [entry for entry in link.addresses if isinstance(entry, IPv4Interface)]
+    return sorted(
+        {str(entry.network.broadcast_address) for entry in own if entry.network.prefixlen < _POINT_TO_POINT_PREFIX}
+    ) or [_LIMITED_BROADCAST]

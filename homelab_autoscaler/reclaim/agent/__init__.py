@@ -1,8 +1,8 @@
-"""The agent: a small process on a machine that notices when its owner needs it, and says so on its Kubernetes node.
+"""The reclaim agent: a small process that runs on a machine and requests a reclaim when its owner needs it.
 
-`lookout` watches processes: `kernel_events` hears of them, `process_table` looks at all, `patterns` in the parent
-package says which names count, `belonging` whose a process is. `requester` writes the request through `api`, and
-`config_watch` follows what the manager wants to be looked for. `loop` puts it together.
+Start with `runner`. `process_watcher` detects matching processes, and `node_annotator` writes the request to the
+Kubernetes node. See docs/design/reclaim.md.
 
-It shares a machine with somebody's game. So nothing here imports more than the standard library and a few constants.
+The agent shares the machine with the owner's programs and must use little memory. Import only the standard library and
+lightweight modules here, never pydantic, structlog or the runtime.
 """

@@ -1,32 +1,41 @@
-"""What to look for: `reclaim.toml`, as finos/5-spot has it, and whether a process is it."""
+"""The agent's configuration: parsing `reclaim.toml` and watching the ConfigMap that contains it.
+
+The manager writes one ConfigMap per node. The file format is the same as in finos/5-spot.
+"""
 
 from __future__ import annotations
 
+import logging
 import tomllib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
-from homelab_autoscaler.reclaim.patterns import POLL_INTERVAL_MS
+from homelab_autoscaler.reclaim.agent.client import AgentApiError
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, POLL_INTERVAL_MS, config_map_name
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.reclaim.agent.process import Process
+    import threading
+    from collections.abc import Callable
 
-_SHORTEST_MS: Final = 20
-"""More looks than that in a second would cost the owner what the agent is there to give."""
+    from homelab_autoscaler.reclaim.agent.client import AgentClient
+    from homelab_autoscaler.reclaim.agent.procfs import Process
+
+_MIN_POLL_INTERVAL_MS: Final = 20
+"""Minimum poll interval in milliseconds. Faster polling would take too much CPU from the machine's owner."""
 
 
-class ConfigError(ValueError):
-    """The text is no configuration; the message says where and why."""
+class AgentConfigError(ValueError):
+    """The configuration is invalid. The message says where and why."""
 
 
 @dataclass(frozen=True, slots=True)
-class Config:
-    """What to look for.
+class AgentConfig:
+    """The process patterns that trigger a reclaim.
 
     Attributes:
-        commands: exact names of processes.
-        arguments: parts of command lines.
-        poll_interval: seconds between looks where the kernel tells nothing.
+        commands: Exact process names.
+        arguments: Substrings of command lines.
+        poll_interval: Seconds between scans when kernel events are not available.
     """
 
     commands: tuple[bytes, ...] = ()
@@ -34,46 +43,150 @@ class Config:
     poll_interval: float = POLL_INTERVAL_MS / 1000
 
     @property
-    def inert(self) -> bool:
-        """There is nothing to look for."""
+    def is_empty(self) -> bool:
+        """Whether there are no patterns."""
         return not self.commands and not self.arguments
 
     def match(self, process: Process) -> str | None:
-        """The pattern that the process matches, None if it does not; names count before arguments."""
+        """Return the first pattern that matches the process, or None. Names are checked before command lines."""
         if process.comm in self.commands:
             return process.comm.decode(errors="replace")
-        for part in self.arguments:
-            if part in process.line:
-                return part.decode(errors="replace")
+        for pattern in self.arguments:
+            if pattern in process.cmdline:
+                return pattern.decode(errors="replace")
         return None
 
-    def without(self, line: bytes) -> Config:
-        """The same without the arguments that are found in this command line."""
-        return replace(self, arguments=tuple(part for part in self.arguments if part not in line))
+    def without_matching(self, cmdline: bytes) -> AgentConfig:
+        """Return a copy without the argument patterns that match this command line."""
+        return replace(self, arguments=tuple(pattern for pattern in self.arguments if pattern not in cmdline))
 
 
-def read_config(text: str) -> Config:
-    """From the content of `reclaim.toml`.
+def parse_config(text: str) -> AgentConfig:
+    """Parse the content of `reclaim.toml`.
 
     Raises:
-        ConfigError: it is malformed. An unknown key counts as that: it may be a known one, misspelt.
+        AgentConfigError: The text is malformed. Unknown keys are rejected, because they may be typos.
     """
     try:
-        found: dict[str, Any] = tomllib.loads(text)
+        values: dict[str, Any] = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise ConfigError(str(error)) from error
-    commands = _patterns(found, "match_commands")
-    arguments = _patterns(found, "match_argv_substrings")
-    interval = found.pop("poll_interval_ms", POLL_INTERVAL_MS)
+        raise AgentConfigError(str(error)) from error
+    commands = _pop_patterns(values, "match_commands")
+    arguments = _pop_patterns(values, "match_argv_substrings")
+    interval = values.pop("poll_interval_ms", POLL_INTERVAL_MS)
     if type(interval) is not int or interval <= 0:
-        raise ConfigError(f"poll_interval_ms is {interval!r}, and has to be a whole number above 0")
-    if found:
-        raise ConfigError(f"unknown key {', '.join(sorted(found))}")
-    return Config(commands, arguments, max(interval, _SHORTEST_MS) / 1000)
+        raise AgentConfigError(f"poll_interval_ms is {interval!r}, and has to be a whole number above 0")
+    if values:
+        raise AgentConfigError(f"unknown key {', '.join(sorted(values))}")
+    return AgentConfig(commands, arguments, max(interval, _MIN_POLL_INTERVAL_MS) / 1000)
 
 
-def _patterns(found: dict[str, Any], key: str) -> tuple[bytes, ...]:
-    value = found.pop(key, [])
+def _pop_patterns(values: dict[str, Any], key: str) -> tuple[bytes, ...]:
+    value = values.pop(key, [])
     if not isinstance(value, list) or not all(isinstance(item, str) and item for item in value):
-        raise ConfigError(f"{key} has to be a list of texts, none of them empty")
+        raise AgentConfigError(f"{key} has to be a list of texts, none of them empty")
     return tuple(item.encode() for item in value)
+
+
+_LOG: Final = logging.getLogger("agent.config")
+_MIN_BACKOFF, _MAX_BACKOFF = 1.0, 30.0
+
+
+class ConfigStore:
+    """Holds the last valid configuration from the agent's ConfigMap.
+
+    Args:
+        namespace: The namespace of the agents.
+        on_update: Called after every update, even if the configuration did not change.
+    """
+
+    def __init__(self, namespace: str, node: str, on_update: Callable[[AgentConfig], None]) -> None:
+        self.name = config_map_name(node)
+        self.collection_path = f"/api/v1/namespaces/{namespace}/configmaps"
+        self._on_update = on_update
+        self._last_valid = AgentConfig()
+        self._last_invalid_text = ""
+
+    def update(self, config_map: dict[str, Any] | None) -> AgentConfig:
+        """Load the configuration from a ConfigMap and return it.
+
+        A missing ConfigMap or key gives an empty configuration. A malformed one keeps the previous configuration.
+        """
+        text = ((config_map or {}).get("data") or {}).get(CONFIG_KEY) or ""
+        try:
+            self._last_valid = parse_config(text)
+            self._last_invalid_text = ""
+        except AgentConfigError as error:
+            if text != self._last_invalid_text:
+                self._last_invalid_text = text
+                _LOG.error(
+                    "%s in ConfigMap %s is invalid, keeping the previous configuration: %s",
+                    CONFIG_KEY,
+                    self.name,
+                    error,
+                )
+        self._on_update(self._last_valid)
+        return self._last_valid
+
+    def refresh(self, api: AgentClient) -> AgentConfig:
+        """Fetch the ConfigMap from the API server and return the current configuration.
+
+        Raises:
+            AgentApiError: The request failed.
+        """
+        try:
+            return self.update(api.get(f"{self.collection_path}/{self.name}"))
+        except AgentApiError as error:
+            if error.status == 404:
+                return self.update(None)
+            raise
+
+
+class ConfigWatcher:
+    """Keeps a `ConfigStore` up to date. It needs its own thread and client."""
+
+    def __init__(self, api: AgentClient, store: ConfigStore) -> None:
+        self._api = api
+        self._store = store
+
+    def run(self, stop: threading.Event) -> None:
+        """List and watch until `stop` is set. The last configuration stays in effect during an API outage."""
+        backoff = _MIN_BACKOFF
+        while not stop.is_set():
+            try:
+                self.list_and_watch()
+                backoff = _MIN_BACKOFF
+            except AgentApiError as error:
+                _LOG.log(
+                    logging.WARNING if backoff == _MIN_BACKOFF else logging.DEBUG,
+                    "cannot read the ConfigMap: %s",
+                    error,
+                )
+                backoff = min(backoff * 2, _MAX_BACKOFF)
+            stop.wait(backoff)
+        self._api.close()
+
+    def interrupt(self) -> None:
+        """Interrupt the current watch, so that `run` notices its stop event."""
+        self._api.stop_watch()
+
+    def list_and_watch(self) -> None:
+        """List the ConfigMap, then watch it until the watch ends. The list detects a deletion between two watches.
+
+        Raises:
+            AgentApiError: A request failed.
+        """
+        selector = f"fieldSelector=metadata.name%3D{self._store.name}"
+        listed = self._api.get(f"{self._store.collection_path}?{selector}")
+        items = listed.get("items") or [None]
+        self._store.update(items[0])
+        version = listed["metadata"]["resourceVersion"]
+        self._api.close()  # The watch opens its own connection, so this one would be idle.
+        for event in self._api.watch(self._store.collection_path, f"{selector}&resourceVersion={version}"):
+            match event["type"]:
+                case "ADDED" | "MODIFIED":
+                    self._store.update(event["object"])
+                case "DELETED":
+                    self._store.update(None)
+                case "ERROR":
+                    return

@@ -1,7 +1,9 @@
-"""The kernel's process events: it tells of each program that starts and each process that renames itself.
+"""Subscribes to the exec and rename events of the Linux process connector over netlink.
 
-A connector over netlink, which exists in the host's own namespaces alone. From elsewhere a subscription may be ignored
-without a word, and events may come all the same while somebody else listens: only the kernel's answer counts.
+The connector only works in the host's namespaces. In other namespaces the kernel may silently ignore a subscription,
+and events may still arrive while another process is subscribed. Only the kernel's acknowledgement proves that the
+subscription works.
+
 Source: Linux, include/uapi/linux/cn_proc.h and connector.h.
 """
 
@@ -18,34 +20,34 @@ from pathlib import Path
 from typing import Final
 
 _NETLINK_CONNECTOR: Final = 11
-_GROUP: Final = 1
-"""CN_IDX_PROC; CN_VAL_PROC is the same number."""
-_DONE: Final = 3
-"""NLMSG_DONE, the type of every message of a connector."""
+_CN_IDX_PROC: Final = 1
+"""CN_IDX_PROC. CN_VAL_PROC has the same value."""
+_NLMSG_DONE: Final = 3
+"""The netlink message type of all connector messages."""
 _LISTEN, _IGNORE = 1, 2
-_ANSWER, _EXEC, _COMM = 0x0, 0x2, 0x200
+_ACK, _EXEC, _COMM = 0x0, 0x2, 0x200
 _HEADERS: Final = struct.Struct("=IHHII IIIIHH")
-"""nlmsghdr (length, type, flags, sequence, port), cn_msg (index, value, sequence, acknowledged, length, flags)."""
+"""nlmsghdr (len, type, flags, seq, pid), followed by cn_msg (idx, val, seq, ack, len, flags)."""
 _EVENT: Final = struct.Struct("=IIQII")
-"""what, processor, time; then thread and process, or the error of an answer."""
-_BUFFER: Final = 1 << 20
-_SILENT: Final = ((os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0),)
-_ANSWER_WITHIN: Final = 0.2
-"""Seconds. A kernel answers within the request; only very old ones do it later."""
+"""proc_event: what, cpu, timestamp, then thread ID and process ID. An acknowledgement has its errno in fourth place."""
+_BUFFER_SIZE: Final = 1 << 20
+_DISCARD_STDOUT: Final = ((os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0),)
+_ACK_TIMEOUT: Final = 0.2
+"""Seconds to wait for the acknowledgement. Only very old kernels send it asynchronously."""
 
 
-class NoEventsError(Exception):
-    """This process gets no events here; the text says why."""
+class EventsUnavailableError(Exception):
+    """Kernel process events are not available to this process. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
-class Heard:
-    """What came since the last look.
+class EventBatch:
+    """The events received since the last read.
 
     Attributes:
-        pids: processes that started a program or got another name.
-        count: events, those of threads included.
-        lost: the buffer ran over; who knows what else happened.
+        pids: Processes that called exec or changed their name.
+        count: Number of events, including those of threads.
+        lost: The socket buffer overflowed, so some events were dropped.
     """
 
     pids: frozenset[int]
@@ -54,42 +56,42 @@ class Heard:
 
 
 class KernelEvents:
-    """A subscription, from its construction to `close`.
+    """A subscription to process events. It lasts until `close` is called.
 
     Args:
-        buffer: bytes of events that the kernel keeps for us.
+        buffer: Size of the socket's receive buffer in bytes.
 
     Raises:
-        NoEventsError: the kernel has none for this process.
+        EventsUnavailableError: The subscription failed.
     """
 
-    def __init__(self, buffer: int = _BUFFER) -> None:
+    def __init__(self, buffer: int = _BUFFER_SIZE) -> None:
         try:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, _NETLINK_CONNECTOR)
         except OSError as error:
-            raise NoEventsError(f"the kernel has no connector: {error.strerror}") from error
+            raise EventsUnavailableError(f"the kernel has no connector: {error.strerror}") from error
         try:
-            answered = self._subscribe(buffer)
+            acknowledged = self._subscribe(buffer)
         except OSError as error:
             self._socket.close()
             if error.errno == errno.ECONNREFUSED:
-                why = (
+                message = (
                     "this network namespace has no process events, only the host's has (a pod needs hostNetwork: true)"
                 )
-                raise NoEventsError(why) from error
-            raise NoEventsError(
+                raise EventsUnavailableError(message) from error
+            raise EventsUnavailableError(
                 f"the kernel refuses process events ({error.strerror}): CAP_NET_ADMIN may do"
             ) from error
-        if not answered:
+        if not acknowledged:
             self._socket.close()
-            raise NoEventsError("the kernel does not answer: this is not the host's pid or user namespace")
+            raise EventsUnavailableError("the kernel does not answer: this is not the host's pid or user namespace")
 
     def fileno(self) -> int:
-        """Readable when there is something to hear."""
+        """Return the socket's file descriptor, which is readable when events are pending."""
         return self._socket.fileno()
 
-    def hear(self) -> Heard:
-        """Take everything that has come; never waits."""
+    def read(self) -> EventBatch:
+        """Read all pending events without blocking."""
         pids: set[int] = set()
         count = 0
         lost = False
@@ -97,7 +99,7 @@ class KernelEvents:
             try:
                 data = self._socket.recv(4096)
             except BlockingIOError:
-                return Heard(frozenset(pids), count, lost)
+                return EventBatch(frozenset(pids), count, lost)
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
                     raise
@@ -105,71 +107,72 @@ class KernelEvents:
                 continue
             if len(data) < _HEADERS.size + _EVENT.size:
                 continue
-            what, _, _, thread, process = _EVENT.unpack_from(data, _HEADERS.size)
-            if what in {_EXEC, _COMM}:
+            event_type, _, _, thread, process = _EVENT.unpack_from(data, _HEADERS.size)
+            if event_type in {_EXEC, _COMM}:
                 count += 1
                 if thread == process:
                     pids.add(process)
 
-    def proves_itself(self) -> Heard | None:
-        """Whether events still arrive: writing our own name is one, and costs no process.
+    def probe_rename(self) -> EventBatch | None:
+        """Check that events still arrive by rewriting this process's name, which needs no child process.
 
         Returns:
-            What was heard meanwhile; None if our own event did not come.
+            The events read during the check, or None if the expected event did not arrive.
         """
-        own = Path("/proc/self/comm")
+        comm_file = Path("/proc/self/comm")
         try:
-            own.write_bytes(own.read_bytes().rstrip(b"\n"))
+            comm_file.write_bytes(comm_file.read_bytes().rstrip(b"\n"))
         except OSError:
             return None
-        heard = self.hear()  # the kernel has queued it before the write returned
-        return heard if heard.lost or os.getpid() in heard.pids else None
+        batch = self.read()  # The kernel queues the event before the write returns.
+        return batch if batch.lost or os.getpid() in batch.pids else None
 
-    def proves_programs(self) -> Heard | None:
-        """Whether the start of a program is told of: a short one is started for it.
+    def probe_exec(self) -> EventBatch | None:
+        """Check that exec events arrive by starting a short-lived child process.
 
         Returns:
-            As for `proves_itself`.
+            The events read during the check, or None if the expected event did not arrive.
         """
         program = "/proc/self/exe"
         try:
-            pid = os.posix_spawn(program, [sys.executable, "--version"], {}, file_actions=_SILENT)
+            pid = os.posix_spawn(program, [sys.executable, "--version"], {}, file_actions=_DISCARD_STDOUT)
         except OSError:
             return None
         os.waitpid(pid, 0)
-        heard = self.hear()
-        return heard if heard.lost or pid in heard.pids else None
+        batch = self.read()
+        return batch if batch.lost or pid in batch.pids else None
 
     def close(self) -> None:
-        """End the subscription."""
+        """Unsubscribe and close the socket."""
         try:
             self._send(struct.pack("=I", _IGNORE))
         except OSError:
-            pass  # closing ends it as well
+            pass  # Closing the socket also ends the subscription.
         finally:
             self._socket.close()
 
     def _subscribe(self, buffer: int) -> bool:
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
-        self._socket.bind((0, _GROUP))
+        self._socket.bind((0, _CN_IDX_PROC))
         self._socket.setblocking(False)
-        if not self._answered(struct.pack("=I", _LISTEN)):
+        if not self._send_and_wait_for_ack(struct.pack("=I", _LISTEN)):
             return False
-        # Newer kernels then send only these events, and no answer, which is none of them. Older ones ignore it.
+        # Set an event filter. Newer kernels apply it, which also filters out the acknowledgement. Older kernels ignore
+        # it.
         self._send(struct.pack("=II", _LISTEN, _EXEC | _COMM))
         return True
 
-    def _answered(self, request: bytes) -> bool:
-        """Send a request; whether the kernel's own answer to it says yes.
+    def _send_and_wait_for_ack(self, request: bytes) -> bool:
+        """Send a request and return whether the kernel acknowledged it in time.
 
         Raises:
-            OSError: it cannot be sent, or the answer says no.
+            OSError: Sending failed, or the kernel returned an error.
         """
         number = int.from_bytes(os.urandom(4), "little") >> 1
         self._send(request, number)
         poll = select.poll()
         poll.register(self._socket, select.POLLIN)
-        while poll.poll(_ANSWER_WITHIN * 1000):
+        while poll.poll(_ACK_TIMEOUT * 1000):
             try:
                 data = self._socket.recv(4096)
             except OSError as error:
@@ -178,16 +181,18 @@ class KernelEvents:
                 continue
             if len(data) < _HEADERS.size + _EVENT.size:
                 continue
-            acknowledged = _HEADERS.unpack_from(data)[8]
-            what, _, _, refusal, _ = _EVENT.unpack_from(data, _HEADERS.size)
-            # Answers go to everybody who listens; ours has the number after the one that we sent.
-            if what == _ANSWER and acknowledged == number + 1:
-                if refusal:
-                    raise OSError(refusal, os.strerror(refusal))
+            ack_number = _HEADERS.unpack_from(data)[8]
+            event_type, _, _, error_code, _ = _EVENT.unpack_from(data, _HEADERS.size)
+            # Acknowledgements go to all listeners. The one for this request has its number plus one.
+            if event_type == _ACK and ack_number == number + 1:
+                if error_code:
+                    raise OSError(error_code, os.strerror(error_code))
                 return True
         return False
 
     def _send(self, request: bytes, number: int = 0) -> None:
         size = _HEADERS.size + len(request)
-        header = _HEADERS.pack(size, _DONE, 0, 0, os.getpid(), _GROUP, _GROUP, 0, number, len(request), 0)
+        header = _HEADERS.pack(
+            size, _NLMSG_DONE, 0, 0, os.getpid(), _CN_IDX_PROC, _CN_IDX_PROC, 0, number, len(request), 0
+        )
         self._socket.send(header + request)

@@ -1,4 +1,4 @@
-"""The agent's few figures for Prometheus, on a port that is only opened when asked for."""
+"""The agent's optional Prometheus endpoint. It avoids the Prometheus client library to save memory."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-FIGURES = (
+AGENT_METRICS = (
     ("homelab_agent_request_standing", "gauge", (), "1 while a request for the machine stands on its node"),
     ("homelab_agent_requests_total", "counter", (), "Requests for the machine that the agent wrote"),
     ("homelab_agent_source", "gauge", ("source",), "1 for the way in which the agent notices programs, 0 for others"),
 )
-"""Name, type, labels and meaning of each. Without the Prometheus client, since the agent loads next to nothing."""
+"""Name, type, label names and help text of each metric."""
 
 
-def _exposition(figures: dict[str, float]) -> bytes:
+def _format_metrics(values: dict[str, float]) -> bytes:
     lines = []
-    for name, kind, _, meaning in FIGURES:
-        lines += [f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"]
-        lines += [f"{series} {value:g}" for series, value in figures.items() if series.partition("{")[0] == name]
+    for name, kind, _, help_text in AGENT_METRICS:
+        lines += [f"# HELP {name} {help_text}", f"# TYPE {name} {kind}"]
+        lines += [f"{series} {value:g}" for series, value in values.items() if series.partition("{")[0] == name]
     return "\n".join([*lines, ""]).encode()
 
 
 def _listen(host: str, port: int) -> socket.socket:
-    """On both families where every address is meant, and on IPv4 where there is no other."""
+    """Open a listening socket. A wildcard host listens on both IPv4 and IPv6 if the system supports that."""
     if host not in {"", "::"}:
         return socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET)
     if socket.has_dualstack_ipv6():
@@ -35,35 +35,35 @@ def _listen(host: str, port: int) -> socket.socket:
     return socket.create_server(("", port))
 
 
-def serve_metrics(address: str, figures: Callable[[], dict[str, float]]) -> HTTPServer:
-    """Answer `/metrics` on a thread of its own, until the server's `shutdown`.
+def serve_metrics(address: str, collect: Callable[[], dict[str, float]]) -> HTTPServer:
+    """Serve `/metrics` in a background thread until `shutdown` is called on the returned server.
 
     Args:
-        address: `host:port`; without a host every address of the machine.
-        figures: asked for each time; the names with their labels.
+        address: `host:port`. An empty host means all addresses.
+        collect: Called on each scrape. Returns the values, keyed by series name with labels.
 
     Raises:
-        OSError: the address is not to be had.
-        ValueError: it is none.
+        OSError: The address cannot be bound.
+        ValueError: The address is malformed.
     """
     host, _, port = address.rpartition(":")
 
     class Handler(BaseHTTPRequestHandler):
-        timeout = 5  # One is served at a time: who says nothing must not keep the port.
+        timeout = 5  # The server handles one request at a time, so an idle client must not block it.
 
         def do_GET(self) -> None:
             if self.path != "/metrics":
                 self.send_error(404)
                 return
-            body = _exposition(figures())
+            body = _format_metrics(collect())
             self.send_response(200)
             self.send_header("Content-Type", "text/plain; version=0.0.4")
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
 
-        def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - as it is called
-            """Says nothing: each scrape would be a line."""
+        def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - name from the base class
+            """Suppress the access log, which would get a line for every scrape."""
 
     listener = _listen(host.strip("[]"), int(port))
     server = HTTPServer(listener.getsockname()[:2], Handler, bind_and_activate=False)

@@ -1,17 +1,17 @@
-"""The local copy of the API: reflector, store, indexes, informers, listers.
+"""The informer cache: a local, indexed copy of objects from the API server.
 
-Data flows in one direction: a `ListWatch` is read by a `Reflector`, which feeds an `Informer`, which keeps a `Store`
-(read through a `Lister`) and tells its handlers; a `Cache` holds one informer per kind and scope.
+A `Reflector` reads a `ListWatch` and feeds an `Informer`. The informer updates a `Store` and notifies its event
+handlers. Reconcilers read the store through a `Lister`. Start with `Cache`, which holds all informers.
 """
 
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.cache import Cache
-from homelab_autoscaler.runtime.cache.delivery import Handler, Registration
 from homelab_autoscaler.runtime.cache.indexers import Indexer
 from homelab_autoscaler.runtime.cache.informer import Informer
 from homelab_autoscaler.runtime.cache.lister import CacheNotStartedError, Lister
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, ListPage, ListWatch, Watch, WatchEvent
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, Sink
+from homelab_autoscaler.runtime.cache.registration import Handler, Registration
 from homelab_autoscaler.runtime.cache.store import Store, Transform, is_older, object_key, strip_managed_fields
 
 __all__ = [

@@ -1,4 +1,4 @@
-"""Waits between failed attempts: 0.8 s, doubling to 30 s, stretched by up to 100 %, reset after two quiet minutes."""
+"""Exponential backoff with jitter for failed lists and watches."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class BackoffOptions:
-    """Numbers of a back-off, in seconds; `jitter` 1.0 stretches each wait by a random 0 to 100 %."""
+    """Backoff settings in seconds. A `jitter` of 1.0 extends each delay by a random 0 to 100%."""
 
     base: float = 0.8
     cap: float = 30.0
@@ -23,7 +23,7 @@ class BackoffOptions:
 
 
 class Backoff:
-    """One sequence of waits, used by one thread."""
+    """A sequence of growing delays, which resets after a period without failures. Not thread-safe."""
 
     def __init__(self, clock: Clock, rng: random.Random, options: BackoffOptions | None = None) -> None:
         self._clock = clock
@@ -33,20 +33,20 @@ class Backoff:
         self._last: float | None = None
 
     def reset(self) -> None:
-        """Begin again with the first wait: things have gone well."""
+        """Start again with the shortest delay."""
         self._next = self._options.base
 
     def delay(self) -> float:
-        """The next wait in seconds; counts as a failure now."""
+        """Count a failure and return the next delay in seconds."""
         now = self._clock.monotonic()
         if self._last is not None and now - self._last > self._options.reset_after:
             self._next = self._options.base
         self._last = now
-        plain = self._next
-        self._next = min(self._options.cap, plain * 2)
-        return plain * (1 + self._options.jitter * self._rng.random())
+        base_delay = self._next
+        self._next = min(self._options.cap, base_delay * 2)
+        return base_delay * (1 + self._options.jitter * self._rng.random())
 
     def wait(self, stop: StopSignal) -> None:
-        """Wait for the next delay, or until stopped."""
+        """Sleep for the next delay, or until `stop` is set."""
         seconds = self.delay()
         self._clock.sleep(seconds, stop)

@@ -1,4 +1,4 @@
-"""Cache: all informers of a process."""
+"""The cache, which creates and runs all informers of a process."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import structlog
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.cache.informer import Informer
-from homelab_autoscaler.runtime.cache.listwatch import INACTIVITY, ApiListWatch
+from homelab_autoscaler.runtime.cache.listwatch import INACTIVITY_TIMEOUT, ApiListWatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -26,25 +26,25 @@ if TYPE_CHECKING:
 
 T = TypeVar("T", bound=KubeObject)
 _log = structlog.get_logger("homelab_autoscaler.runtime.cache")
-_RESYNC_CHECK = 30.0
-RESYNC_SPREAD = 0.1
-"""Share by which the resync periods of the informers of a cache differ at most from what was asked for."""
+_RESYNC_CHECK_INTERVAL = 30.0
+RESYNC_JITTER = 0.1
+"""The jitter of each informer's resync period, as a fraction of the requested period."""
 
 
 class Cache:
-    """Informers by kind and namespace; one of each, shared by everyone who wants it.
+    """Holds one shared informer for each kind and namespace.
 
-    Nothing is cached by accident: a lister of a kind that nobody registered is an error, not a new watch of the
-    whole cluster.
+    Informers must be registered explicitly. Reading any other kind raises an error, so that a read cannot start a
+    cluster-wide watch by accident.
 
     Args:
-        transport: connections to the API server.
-        clock: of all informers.
-        options: of all reflectors.
-        make_source: how to get objects of a kind; the default asks the API server. Tests give fake sources.
-        on_error: told (kind, error) of each failed list or watch.
-        inactivity: seconds of silence on a watch that count as a dead connection.
-        rng: jitter.
+        transport: The connections to the API server. May be None if `make_source` is given.
+        clock: The clock of all informers.
+        options: The options of all reflectors.
+        make_source: Returns the `ListWatch` for a kind and namespace. Tests use it to inject fakes.
+        on_error: Called with the kind and the error after each failed list or watch.
+        inactivity: Seconds without data after which a watch is reopened.
+        rng: The source of jitter.
     """
 
     def __init__(
@@ -55,16 +55,16 @@ class Cache:
         options: ReflectorOptions | None = None,
         make_source: Callable[[type[KubeObject], str | None], ListWatch] | None = None,
         on_error: Callable[[type[KubeObject], Exception], None] | None = None,
-        inactivity: float = INACTIVITY,
+        inactivity: float = INACTIVITY_TIMEOUT,
         rng: random.Random | None = None,
     ) -> None:
         self._transport = transport
         self._clock = clock
         self._options = options
         self._make_source = make_source or self._api_source
-        self._failures = [] if on_error is None else [on_error]
+        self._error_observers = [] if on_error is None else [on_error]
         self._inactivity = inactivity
-        self._rng = rng or random.Random()  # noqa: S311 - jitter needs no secrecy
+        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._lock = threading.Lock()
         self._informers: dict[tuple[type[KubeObject], str | None], Informer[Any]] = {}
         self._threads: list[threading.Thread] = []
@@ -78,23 +78,23 @@ class Cache:
         indexers: Mapping[str, Indexer[T]] | None = None,
         transform: Transform | None = None,
     ) -> Informer[T]:
-        """The informer of a kind, made by the first call. One that is made after the start starts at once.
+        """Return the informer of a kind, creating it if necessary. If the cache is running, it starts at once.
 
         Args:
-            kind: which objects.
-            namespace: only of this namespace; None for all.
-            indexers: added to the ones it has; the very same function under the same name is no second one.
-            transform: by whichever call has one, before the start.
+            kind: The kind to watch.
+            namespace: The namespace to watch, or None for all.
+            indexers: Indexes to add. Passing the same function under the same name again has no effect.
+            transform: Applied to each object before it is stored. Any caller can set it before the informer starts.
 
         Raises:
-            ValueError: another index function has that name, there is another transform, or it came after the start.
+            ValueError: An index name or the transform conflicts with an earlier call, or the transform is too late.
         """
         with self._lock:
             key = (kind, namespace)
             informer: Informer[T] | None = self._informers.get(key)
             if informer is not None:
                 if transform is not None:
-                    informer.transform_by(transform)
+                    informer.set_transform(transform)
                 known = informer.store.indexers()
                 informer.add_indexers({n: f for n, f in (indexers or {}).items() if known.get(n) is not f})
                 return informer
@@ -106,9 +106,9 @@ class Cache:
                 indexers=indexers,
                 transform=transform,
                 options=self._options,
-                on_error=lambda error: self._failed(kind, error),
-                rng=random.Random(self._rng.random()),  # noqa: S311 - jitter needs no secrecy
-                resync_factor=self._rng.uniform(1 - RESYNC_SPREAD, 1 + RESYNC_SPREAD),
+                on_error=lambda error: self._notify_error(kind, error),
+                rng=random.Random(self._rng.random()),  # noqa: S311 - only used for jitter
+                resync_factor=self._rng.uniform(1 - RESYNC_JITTER, 1 + RESYNC_JITTER),
             )
             self._informers[key] = informer
             if self._stop is not None:
@@ -116,23 +116,23 @@ class Cache:
             return informer
 
     def on_failure(self, observer: Callable[[type[KubeObject], Exception], None]) -> None:
-        """Be told of each failed list or watch, in the thread that failed."""
-        self._failures.append(observer)
+        """Register a callback for each failed list or watch. It runs in the informer's thread."""
+        self._error_observers.append(observer)
 
-    def _failed(self, kind: type[KubeObject], error: Exception) -> None:
-        for observer in self._failures:
+    def _notify_error(self, kind: type[KubeObject], error: Exception) -> None:
+        for observer in self._error_observers:
             observer(kind, error)
 
     def lister(self, kind: type[T], *, namespace: str | None = None) -> Lister[T]:
-        """Reads of a kind that has an informer; `namespace` picks one if there are several.
+        """Return the lister of a registered kind. `namespace` selects one of several informers.
 
         Raises:
-            LookupError: no informer of that kind was registered, or several and none was picked.
+            LookupError: The kind has no informer, or it has several and `namespace` selects none.
         """
         return self.registered(kind, namespace=namespace).lister
 
     def registered(self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
-        """The informer of a kind that someone registered. Raises LookupError as `lister`."""
+        """Return the existing informer of a kind. Raises LookupError in the same cases as `lister`."""
         with self._lock:
             found = [informer for (k, ns), informer in self._informers.items() if k is kind and namespace in {None, ns}]
             if (kind, namespace) in self._informers:
@@ -145,33 +145,33 @@ class Cache:
         return found[0]
 
     def covering(self, kind: type[KubeObject], namespace: str) -> Informer[Any] | None:
-        """The informer that sees objects of that kind in that namespace, if there is one."""
+        """Return the informer that watches this kind in this namespace, or None."""
         with self._lock:
             return self._informers.get((kind, None)) or self._informers.get((kind, namespace))
 
     def informers(self) -> list[Informer[Any]]:
-        """All informers."""
+        """Return all informers."""
         with self._lock:
             return list(self._informers.values())
 
     def wait_for_sync(self, stop: StopSignal, timeout: float) -> bool:
-        """Wait until every informer has applied its first list; False when stopped or out of `timeout` seconds."""
+        """Wait until every informer has synced. Return False if stopped or after `timeout` seconds."""
         deadline = self._clock.monotonic() + timeout
         return all(i.wait_for_sync(stop, deadline - self._clock.monotonic()) for i in self.informers())
 
     def unsynced(self) -> list[str]:
-        """Names of the kinds whose first list is not there yet."""
+        """Return the names of the resources whose informers have not synced yet."""
         return [i.kind.resource.group_resource for i in self.informers() if not i.has_synced()]
 
     def silence(self) -> float:
-        """Seconds since the least recently heard kind was heard of: how old the cache may be."""
+        """Return the longest time, in seconds, since any informer last received data from the API server."""
         return max((informer.silence for informer in self.informers()), default=0.0)
 
     def run(self, stop: StopSignal) -> None:
-        """Run all informers until stopped; returns when their threads have ended.
+        """Run all informers until `stop` is set, then wait for their threads.
 
         Raises:
-            RuntimeError: it ran before.
+            RuntimeError: The cache was already started.
         """
         with self._lock:
             if self._stop is not None:
@@ -179,16 +179,16 @@ class Cache:
             self._stop = stop
             for informer in self._informers.values():
                 self._start(informer, stop)
-        self._resync_until(stop)
+        self._run_resync_loop(stop)
         with self._lock:
             threads = list(self._threads)
         for thread in threads:
             thread.join()
 
-    def _resync_until(self, stop: StopSignal) -> None:
+    def _run_resync_loop(self, stop: StopSignal) -> None:
         while not stop.is_set():
             due = [seconds for informer in self.informers() if (seconds := informer.resync_due()) is not None]
-            if self._clock.sleep(min([*due, _RESYNC_CHECK]), stop):
+            if self._clock.sleep(min([*due, _RESYNC_CHECK_INTERVAL]), stop):
                 return
             for informer in self.informers():
                 informer.resync()

@@ -1,4 +1,4 @@
-"""Indexes: from a value to the keys of the objects that have it."""
+"""Secondary indexes, which map a computed value to the keys of the objects that have it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _log = structlog.get_logger("homelab_autoscaler.runtime.index")
 
 
 class Indices(Generic[T]):
-    """A set of named indexes over keys. Not locked: the store that owns it is."""
+    """The named indexes of a store. Not thread-safe: the store's lock protects them."""
 
     def __init__(self, indexers: Mapping[str, Indexer[T]]) -> None:
         self._indexers: dict[str, Indexer[T]] = {}
@@ -26,14 +26,14 @@ class Indices(Generic[T]):
             self.add(name, function, ())
 
     def functions(self) -> dict[str, Indexer[T]]:
-        """The index functions by name."""
+        """Return the index functions by name."""
         return dict(self._indexers)
 
     def add(self, name: str, function: Indexer[T], existing: Iterable[tuple[str, T]]) -> None:
-        """Add an index and build it over what exists.
+        """Add an index and fill it with the existing objects.
 
         Raises:
-            ValueError: the name is taken.
+            ValueError: The name is already in use.
         """
         if name in self._indexers or name == NAMESPACE_INDEX:
             raise ValueError(f'an index named "{name}" exists already')
@@ -43,29 +43,29 @@ class Indices(Generic[T]):
             self._set(name, key, self._compute(name, obj))
 
     def put(self, key: str, obj: T) -> None:
-        """Index an object that was added or changed."""
+        """Index a new or changed object."""
         for name in self._indexers:
             self._set(name, key, self._compute(name, obj))
 
     def drop(self, key: str) -> None:
-        """Forget an object."""
+        """Remove an object from all indexes."""
         for name in self._indexers:
             self._set(name, key, ())
         self._by_key.pop(key, None)
 
     def keys(self, name: str, value: str) -> list[str]:
-        """Keys of the objects with that value, in the order in which they got it.
+        """Return the keys of the objects that have a value, in insertion order.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         return list(self._table(name).get(value, ()))
 
     def values(self, name: str) -> list[str]:
-        """The values that objects have in an index.
+        """Return all values in an index.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         return list(self._table(name))
 
@@ -79,13 +79,13 @@ class Indices(Generic[T]):
         try:
             values = self._indexers[name](obj)
             return tuple(dict.fromkeys(value for value in values if value))
-        except Exception:  # noqa: BLE001 - one odd object must not stop the informer
+        except Exception:  # noqa: BLE001 - one unexpected object must not stop the informer
             _log.exception("index function failed", index=name, name=obj.name, namespace=obj.namespace)
             return ()
 
     def _set(self, name: str, key: str, values: tuple[str, ...]) -> None:
-        mine = self._by_key.setdefault(key, {})
-        before = mine.get(name, ())
+        object_values = self._by_key.setdefault(key, {})
+        before = object_values.get(name, ())
         if before == values:
             return
         table = self._values[name]
@@ -99,6 +99,6 @@ class Indices(Generic[T]):
             if value not in before:
                 table.setdefault(value, {})[key] = None
         if values:
-            mine[name] = values
+            object_values[name] = values
         else:
-            mine.pop(name, None)
+            object_values.pop(name, None)

@@ -1,4 +1,4 @@
-"""Informer: one kind in one scope, kept in a store, told to handlers."""
+"""The informer, which caches one kind and notifies event handlers of changes."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ import structlog
 from pydantic import ValidationError
 
 from homelab_api.meta import JsonObject, KubeObject
-from homelab_autoscaler.runtime.cache.delivery import Handler, Registration
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, Event, UpdateEvent
 from homelab_autoscaler.runtime.cache.lister import Lister
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, key_of
+from homelab_autoscaler.runtime.cache.registration import Handler, Registration
 from homelab_autoscaler.runtime.cache.store import Store, Transform, is_older, strip_managed_fields
-from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, Event, UpdateEvent
 
 if TYPE_CHECKING:
     import random
@@ -26,40 +26,39 @@ if TYPE_CHECKING:
 
 T = TypeVar("T", bound=KubeObject)
 _MIN_RESYNC = 1.0
-START_PATIENCE = 5.0
+START_TIMEOUT = 5.0
 _log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
 
 class Informer(Generic[T]):
-    """Keeps a store in step with the API server and tells handlers what changed.
+    """Keeps a store in sync with the API server and notifies handlers of changes.
 
     Guarantees:
-      - the store has taken a change before any handler hears of it;
-      - each handler hears the changes of one object in their order, and one event at a time;
-      - an object that vanished while we were not looking is told as a DeleteEvent with `state_unknown`;
-      - an item that is older than what the store holds of that object (a repeated event) changes nothing.
+      - The store is updated before any handler is notified.
+      - Each handler receives one event at a time, and the events of one object in order.
+      - A deletion that the watch missed is delivered as a `DeleteEvent` with `state_unknown`.
+      - A watch event that is older than the stored object is ignored.
 
-    Non-guarantees:
-      - the store is behind the server by an unknown time (`silence` bounds it);
-      - no order between different objects, and none between informers;
-      - several changes may be told as one; delete and re-create may be told as one update with another uid.
+    Limits:
+      - The store lags behind the server. `silence` shows how long it has received nothing.
+      - There is no order between different objects or different informers.
+      - Several changes can be delivered as one. A delete and re-create can become one update with a new UID.
 
-    Events are applied by the reflector's own thread: what is not applied yet waits in the server's stream, so there
-    is no second queue whose content could differ from the store's.
+    Unlike in client-go, there is no DeltaFIFO. The reflector's thread applies each event to the store directly.
 
-    An informer runs once. Handlers and indexes may be added at any time before it has stopped.
+    An informer runs only once. Handlers and indexes can be added at any time until it stops.
 
     Args:
-        kind: the class of its objects.
-        source: where they come from.
-        clock: ages, back-off.
-        namespace: what scope it covers, None for all; only told, `source` decides.
-        indexers: by name.
-        transform: applied once to each object before it is stored; must be idempotent and keep metadata.
-        options: of the reflector.
-        on_error: told of each failed list or watch.
-        rng: jitter.
-        resync_factor: stretches every resync period, so that the informers of a process do not replay together.
+        kind: The model class of the objects.
+        source: Lists and watches the objects.
+        clock: Used for backoff and resyncs.
+        namespace: The namespace that `source` covers, or None for all. It does not filter anything itself.
+        indexers: Index functions by name.
+        transform: Applied to each object before it is stored. It must be idempotent and keep the metadata.
+        options: The options of the reflector.
+        on_error: Called after each failed list or watch.
+        rng: The source of jitter.
+        resync_factor: Multiplies every resync period, so that informers do not all resync at the same time.
     """
 
     def __init__(
@@ -84,8 +83,8 @@ class Informer(Generic[T]):
         self._clock = clock
         self._transform = transform
         self._reflector = Reflector(source, self, kind.resource, clock, options=options, on_error=on_error, rng=rng)
-        # Serialises changes of the store with registrations, so that a new handler misses and repeats nothing.
-        self._turn = threading.RLock()
+        # Serializes store updates and handler registration, so that a new handler gets each event exactly once.
+        self._lock = threading.RLock()
         self._synced = threading.Condition()
         self._has_synced = False
         self._started = threading.Event()
@@ -94,17 +93,15 @@ class Informer(Generic[T]):
         self._stop: StopSignal | None = None
         self._stopped = False
         self.unreadable = 0
-        """Objects that the model could not read; the store keeps their last readable state."""
-
-    # --- life ---------------------------------------------------------------------------------------------
+        """The number of objects that failed validation. The store keeps their last valid state."""
 
     def run(self, stop: StopSignal) -> None:
-        """List, watch and deliver until stopped; returns when all its threads have ended.
+        """List, watch and deliver events until `stop` is set, then wait for the handler threads.
 
         Raises:
-            RuntimeError: it ran before.
+            RuntimeError: The informer was already started.
         """
-        with self._turn:
+        with self._lock:
             if self._stop is not None:
                 raise RuntimeError(f"the informer of {self.kind.resource.group_resource} was started before")
             self._stop = stop
@@ -115,28 +112,28 @@ class Informer(Generic[T]):
         try:
             self._reflector.run(stop)
         finally:
-            with self._turn:
+            with self._lock:
                 self._stopped = True
                 threads = list(self._threads)
             for thread in threads:
                 thread.join()
 
     def _await_start(self) -> bool:
-        """Whether it was started, within a few seconds from now."""
-        return self._started.is_set() or self._wait_for(self._started.is_set, START_PATIENCE)
+        """Wait a few seconds for the informer to start, and return whether it has."""
+        return self._started.is_set() or self._wait_for(self._started.is_set, START_TIMEOUT)
 
     def has_synced(self) -> bool:
-        """True once the first list has been applied to the store (not necessarily delivered: see Registration)."""
+        """Return whether the initial list is in the store. Handlers may not have received it yet."""
         return self._has_synced
 
     def wait_for_sync(self, stop: StopSignal, timeout: float) -> bool:
-        """Wait for `has_synced`; False when stopped or out of time."""
-        remove = stop.on_set(self._wake)
+        """Wait for `has_synced`. Return False if stopped or after `timeout` seconds."""
+        unsubscribe = stop.on_set(self._wake)
         try:
             self._wait_for(lambda: self._has_synced or stop.is_set(), timeout)
             return self._has_synced and not stop.is_set()
         finally:
-            remove()
+            unsubscribe()
 
     def _wait_for(self, condition: Callable[[], bool], timeout: float) -> bool:
         deadline = self._clock.monotonic() + timeout
@@ -150,30 +147,30 @@ class Informer(Generic[T]):
 
     @property
     def silence(self) -> float:
-        """Seconds since the server last said anything about this kind."""
+        """Seconds since the API server last sent anything for this kind."""
         return self._reflector.silence
 
     @property
     def position(self) -> tuple[str, int]:
-        """The version up to which everything was applied and told to direct handlers, and how often it went back.
+        """The store's resourceVersion and its `rewinds` count.
 
-        It moves after they have heard: whoever reads a version here finds that all events up to it were told.
+        The version advances only after the direct handlers have received all events up to it.
         """
         return self.store.version, self.store.rewinds
 
     @property
     def pending(self) -> int:
-        """Events that some handler has not yet heard, summed over handlers."""
-        with self._turn:
+        """The number of undelivered events, summed over all handlers."""
+        with self._lock:
             return sum(registration.pending for registration in self._registrations)
 
-    def transform_by(self, transform: Transform) -> None:
-        """Pass every object through this function before it is read and kept.
+    def set_transform(self, transform: Transform) -> None:
+        """Set the function that is applied to each object before it is decoded and stored.
 
         Raises:
-            ValueError: it has another one, or has begun to keep objects.
+            ValueError: A different transform is already set, or the informer has started.
         """
-        with self._turn:
+        with self._lock:
             if self._transform is transform:
                 return
             resource = self.kind.resource.group_resource
@@ -184,7 +181,7 @@ class Informer(Generic[T]):
             self._transform = transform
 
     def add_indexers(self, indexers: Mapping[str, Indexer[T]]) -> None:
-        """Add indexes, also over objects that are there. Raises ValueError for a name that is taken."""
+        """Add indexes and fill them with the stored objects. Raises ValueError if a name is in use."""
         self.store.add_indexers(indexers)
 
     def add_handler(
@@ -195,56 +192,52 @@ class Informer(Generic[T]):
         resync_period: float | None = None,
         direct: bool = False,
     ) -> Registration[T]:
-        """Tell `handler` of everything from now on; what is there already comes first, as initial CreateEvents.
+        """Register an event handler. It first receives an initial `CreateEvent` for each stored object.
 
         Args:
-            handler: called in a thread of its own; must be quick. If it raises, it loses that event.
-            name: for logs.
-            resync_period: seconds between replays of the whole store as unchanged UpdateEvents; at least 1.
-            direct: call it in the thread that changes the store, between two changes, instead of in its own. Only
-                for a handler that takes microseconds and no lock under which this informer is used: while it runs,
-                the store and all other handlers stand still.
+            handler: Called in its own thread, and should be fast. If it raises, the event is not retried.
+            name: Used in logs.
+            resync_period: Seconds between resyncs, at least 1. A resync sends an unchanged `UpdateEvent` per object.
+            direct: Call the handler in the informer's thread. It then blocks store updates and all other handlers.
+                It must be very fast, and must not take a lock that is held by code that uses this informer.
 
         Raises:
-            RuntimeError: the informer has stopped.
+            RuntimeError: The informer has stopped.
         """
         period = None if resync_period is None else max(_MIN_RESYNC, resync_period)
         registration = Registration(name, handler, self._clock, period, direct=direct)
         if period is not None:
             registration.next_resync = self._clock.monotonic() + self._resync_factor * period
-        with self._turn:
+        with self._lock:
             if self._stopped:
                 raise RuntimeError(f"the informer of {self.kind.resource.group_resource} has stopped")
             self._registrations.append(registration)
             if self._has_synced:
                 for obj in self.store.list():
                     registration.push(CreateEvent(obj, initial=True))
-                registration.mark_initial()
+                registration.end_initial_list()
             if self._stop is not None:
                 self._start(registration, self._stop)
         return registration
 
     def remove_handler(self, registration: Registration[T]) -> None:
-        """Tell it nothing more. Harmless when repeated."""
-        with self._turn:
+        """Unregister an event handler. Safe to call more than once."""
+        with self._lock:
             if registration in self._registrations:
                 self._registrations.remove(registration)
         registration.remove()
 
     def resync_due(self) -> float | None:
-        """Seconds until some handler wants a replay, None if none ever does."""
+        """Return the seconds until the next resync, or None if no handler has a resync period."""
         now = self._clock.monotonic()
-        with self._turn:
+        with self._lock:
             times = [r.next_resync for r in self._registrations if r.next_resync is not None]
         return None if not times else max(0.0, min(times) - now)
 
     def resync(self) -> None:
-        """Replay the store to the handlers whose time has come. The server is not asked.
-
-        An object of which a handler has yet to hear something newer is left out for it.
-        """
+        """Send the stored objects again to each handler whose resync is due. No API request is made."""
         now = self._clock.monotonic()
-        with self._turn:
+        with self._lock:
             due = [r for r in self._registrations if r.next_resync is not None and r.next_resync <= now]
             if not due:
                 return
@@ -269,81 +262,81 @@ class Informer(Generic[T]):
         with self._synced:
             self._synced.notify_all()
 
-    # --- Sink: called by the reflector's thread -----------------------------------------------------------
+    # The reflector's thread calls the following methods, which implement `Sink`.
 
     def trimmed(self, obj: JsonObject) -> JsonObject:
-        """See Sink: without the fields' owners, and as the transform leaves it."""
+        """Remove `managedFields` and apply the transform."""
         body = strip_managed_fields(obj)
         return body if self._transform is None else self._transform(body)
 
     def replace(self, keys: Collection[str], objects: Iterable[JsonObject], resource_version: str) -> None:
-        """See Sink: deletes first, then every object as new or changed."""
+        """Replace the contents of the store. Deletions are delivered before new and changed objects."""
         initial = not self._has_synced
         present = set(keys)
-        with self._turn:
+        with self._lock:
             for key in [key for key in self.store.keys() if key not in present]:  # noqa: SIM118 - a copy, not a view
                 old = self.store.drop(key)
                 if old is not None:
-                    self._tell(DeleteEvent(old, state_unknown=True))
+                    self._notify_handlers(DeleteEvent(old, state_unknown=True))
             for obj in objects:
                 self._put(obj, initial=initial, from_list=True)
             self.store.set_version(resource_version, authoritative=True)
             if initial:
                 for registration in self._registrations:
-                    registration.mark_initial()
+                    registration.end_initial_list()
                 with self._synced:
                     self._has_synced = True
                     self._synced.notify_all()
 
     def upsert(self, obj: JsonObject) -> None:
-        """See Sink."""
-        with self._turn:
+        """Add or update an object."""
+        with self._lock:
             self._put(obj, initial=False, from_list=False)
             self.store.set_version(obj["metadata"].get("resourceVersion", ""))
 
     def remove(self, obj: JsonObject) -> None:
-        """See Sink."""
-        with self._turn:
+        """Remove an object, unless the store has a newer version of it."""
+        with self._lock:
             key = key_of(obj)
             version = obj["metadata"].get("resourceVersion", "")
-            held = self.store.version_of(key)
-            if held is not None and not is_older(version, held):
+            stored_version = self.store.version_of(key)
+            if stored_version is not None and not is_older(version, stored_version):
                 old = self.store.drop(key)
-                last = self._read(obj)
+                last = self._decode(obj)
                 if old is not None:
-                    self._tell(DeleteEvent(last or old))
+                    self._notify_handlers(DeleteEvent(last or old))
             self.store.set_version(version)
 
     def bookmark(self, resource_version: str) -> None:
-        """See Sink."""
+        """Advance the store's resourceVersion."""
         self.store.set_version(resource_version)
 
     def _put(self, obj: JsonObject, *, initial: bool, from_list: bool) -> None:
         key = key_of(obj)
         version = obj["metadata"].get("resourceVersion", "")
-        held = self.store.version_of(key)
-        if held is not None and not from_list and is_older(version, held):
+        stored_version = self.store.version_of(key)
+        if stored_version is not None and not from_list and is_older(version, stored_version):
             return
-        if held is not None and held == version and version:
+        if stored_version is not None and stored_version == version and version:
             current = self.store.get(key)
             if current is not None and current.uid == obj["metadata"].get("uid", ""):
                 if any(r.resync_period is not None for r in self._registrations):
-                    self._tell(UpdateEvent(current, current))
+                    self._notify_handlers(UpdateEvent(current, current))
                 return
-        model = self._read(self.trimmed(obj))
+        model = self._decode(self.trimmed(obj))
         if model is None:
             return
         old = self.store.put(key, model)
-        self._tell(CreateEvent(model, initial=initial) if old is None else UpdateEvent(old, model))
+        self._notify_handlers(CreateEvent(model, initial=initial) if old is None else UpdateEvent(old, model))
 
-    def _read(self, body: JsonObject) -> T | None:
+    def _decode(self, body: JsonObject) -> T | None:
         try:
             return self.kind.from_json(body)
         except ValidationError as error:
             self.unreadable += 1
             metadata = body["metadata"]
             _log.error(
-                "object cannot be read and is skipped",
+                "skipping object that failed validation",
                 resource=self.kind.resource.group_resource,
                 name=metadata.get("name"),
                 namespace=metadata.get("namespace"),
@@ -351,6 +344,6 @@ class Informer(Generic[T]):
             )
             return None
 
-    def _tell(self, event: Event[T]) -> None:
+    def _notify_handlers(self, event: Event[T]) -> None:
         for registration in self._registrations:
             registration.push(event)

@@ -1,4 +1,4 @@
-"""Lister: what reconcilers read. Never asks the server."""
+"""The lister, through which reconcilers read cached objects without calling the API server."""
 
 from __future__ import annotations
 
@@ -15,47 +15,47 @@ T = TypeVar("T", bound=KubeObject)
 
 
 class CacheNotStartedError(RuntimeError):
-    """Something read the cache before it was started: an empty answer would have been a lie."""
+    """The cache was read before it was started, when an empty result would be misleading."""
 
 
 class Lister(Generic[T]):
-    """Reads of one kind from the local store; the objects are shared and must not be changed (they are frozen).
+    """Reads objects of one kind from the cache. The objects are shared and must not be modified.
 
-    Between the start of its informer and the first list it answers from what there is, possibly nothing: controllers
-    wait for the sync. A read before the start waits a few seconds for it, then raises CacheNotStartedError.
+    Until the informer has synced, results can be incomplete, so controllers wait for the sync. A read before the
+    informer has started waits a few seconds and then raises `CacheNotStartedError`.
     """
 
     def __init__(self, store: Store[T], started: Callable[[], bool] = lambda: True) -> None:
-        self._all = store
+        self._unchecked_store = store
         self._started = started
 
     @property
     def _store(self) -> Store[T]:
         if not self._started():
-            name = self._all.kind.resource.group_resource
+            name = self._unchecked_store.kind.resource.group_resource
             raise CacheNotStartedError(f"{name} was read before the cache was started")
-        return self._all
+        return self._unchecked_store
 
     def get(self, name: str, namespace: str | None = None) -> T | None:
-        """The object of that name, None if the store has none."""
+        """Return the object with this name, or None."""
         return self._store.get(object_key(namespace, name))
 
     def list(self, namespace: str | None = None) -> list[T]:
-        """All objects, or those of one namespace."""
+        """Return all objects, or those in one namespace."""
         return self._store.list(namespace)
 
     def by_index(self, index: str, value: str) -> builtins.list[T]:
-        """Objects with that value in that index; "" matches nothing.
+        """Return the objects that have a value in an index. The empty string matches nothing.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         return self._store.by_index(index, value)
 
     def index_values(self, index: str) -> builtins.list[str]:
-        """The values that objects have in that index.
+        """Return all values in an index.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         return self._store.index_values(index)

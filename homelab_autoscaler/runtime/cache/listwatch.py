@@ -1,4 +1,4 @@
-"""Where a reflector gets objects from: a listing and a watch of one kind and scope."""
+"""The `ListWatch` interface that a reflector reads, and its implementation for an API server."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
 
 LIST_TIMEOUT = 60.0
-INACTIVITY = 75.0
-"""Seconds of silence after which a watch is opened anew: a little over the server's minute of bookmarks."""
+INACTIVITY_TIMEOUT = 75.0
+"""Seconds without data after which a watch is reopened. The API server sends a bookmark about once a minute."""
 
 
 @dataclass(frozen=True, slots=True)
 class ListPage:
-    """One page of a list."""
+    """One page of a list response."""
 
     items: list[JsonObject]
     resource_version: str
@@ -33,7 +33,7 @@ class ListPage:
 
 
 class WatchEvent(NamedTuple):
-    """One item of a watch: ADDED, MODIFIED, DELETED, BOOKMARK or ERROR (then `object` is a Status)."""
+    """A watch event: ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. For ERROR, `object` is a Status."""
 
     type: str
     object: JsonObject
@@ -43,34 +43,37 @@ class Watch(Protocol):
     """An open watch."""
 
     def __iter__(self) -> Iterator[WatchEvent]:
-        """Items as they come; ends when the server or `close` ends the watch. Raises ApiError when it breaks."""
+        """Yield events until the server or `close` ends the watch. Raises ApiError if the watch fails."""
         ...
 
     def close(self) -> None:
-        """End it, from any thread."""
+        """End the watch. Safe to call from any thread."""
         ...
 
 
 class ListWatch(Protocol):
-    """A source of objects. `testing.FakeSource` is one without a server."""
+    """Lists and watches the objects of one kind. `testing.FakeSource` implements it without a server."""
 
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
-        """One page; `resource_version` "" is a quorum read, "0" any version, else "not older than". Raises ApiError."""
+        """Return one page of objects, or raise ApiError.
+
+        A `resource_version` of "" requests a consistent read, "0" any version, and a number at least that version.
+        """
         ...
 
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
-        """Open a watch. Raises ApiError.
+        """Open a watch, or raise ApiError.
 
         Args:
-            resource_version: where to go on from.
-            timeout_seconds: after which the server ends it.
-            initial_events: a streaming list: ADDED for what exists, then a bookmark that says so.
+            resource_version: The version after which events start.
+            timeout_seconds: The time after which the server ends the watch.
+            initial_events: Request a streaming list: an ADDED event for each existing object, then a bookmark.
         """
         ...
 
 
 class ApiListWatch(ListWatch):
-    """Objects of one kind of an API server, in one namespace or in all."""
+    """Lists and watches one kind on an API server, in one namespace or in all."""
 
     def __init__(
         self,
@@ -81,7 +84,7 @@ class ApiListWatch(ListWatch):
         namespace: str | None = None,
         label_selector: str | None = None,
         field_selector: str | None = None,
-        inactivity: float = INACTIVITY,
+        inactivity: float = INACTIVITY_TIMEOUT,
         list_timeout: float = LIST_TIMEOUT,
     ) -> None:
         self._transport = transport
@@ -92,12 +95,12 @@ class ApiListWatch(ListWatch):
         self._list_timeout = list_timeout
 
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
-        """See ListWatch."""
+        """Request one page of objects."""
         query = {
             **self._selectors,
             "limit": limit or None,
             "continue": continue_token or None,
-            # A continue token carries its own version; the server refuses both together.
+            # The server rejects a resourceVersion together with a continue token, which contains its own version.
             "resourceVersion": None if continue_token else resource_version or None,
         }
         reply = self._transport.request("GET", with_query(self._path, query), timeout=self._list_timeout)
@@ -108,7 +111,7 @@ class ApiListWatch(ListWatch):
         return ListPage(body.get("items") or [], metadata.get("resourceVersion", ""), metadata.get("continue") or "")
 
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
-        """See ListWatch."""
+        """Open a watch with bookmarks enabled."""
         query: dict[str, str | int | bool | None] = {
             **self._selectors,
             "watch": True,
@@ -118,16 +121,16 @@ class ApiListWatch(ListWatch):
         }
         if initial_events:
             query |= {"sendInitialEvents": True, "resourceVersionMatch": "NotOlderThan"}
-        opened = self._transport.stream(with_query(self._path, query), inactivity=self._inactivity)
-        if isinstance(opened, Reply):
-            raise from_reply(opened.status, opened.body, opened.headers, self._clock.now())
-        return _LineWatch(opened)
+        response = self._transport.stream(with_query(self._path, query), inactivity=self._inactivity)
+        if isinstance(response, Reply):
+            raise from_reply(response.status, response.body, response.headers, self._clock.now())
+        return _JsonLinesWatch(response)
 
 
-class _LineWatch(Watch):
-    """Watch items as JSON lines. A line that is no item becomes an item of type "", for the reflector to skip."""
+class _JsonLinesWatch(Watch):
+    """Parses JSON lines as watch events. An invalid line becomes an event of type "", which the reflector skips."""
 
-    def __init__(self, stream: _Lines) -> None:
+    def __init__(self, stream: _LineStream) -> None:
         self._stream = stream
 
     def __iter__(self) -> Iterator[WatchEvent]:
@@ -146,6 +149,6 @@ class _LineWatch(Watch):
         self._stream.close()
 
 
-class _Lines(Protocol):
+class _LineStream(Protocol):
     def lines(self) -> Iterator[bytes]: ...
     def close(self) -> None: ...

@@ -1,21 +1,16 @@
-"""Reflector: keeps a store equal to what the API server says, by list and watch.
+"""The reflector, which keeps a store in sync with the API server by listing and watching.
 
-One loop per kind and scope. Resource versions are opaque here: "go on from this one" is their only use.
-
-| what happened | what follows |
+| Situation | Reaction |
 |---|---|
-| the watch ends by itself | watch again from the last version, no list; after less than a second with a pause |
-| the watch cannot be opened: no answer, 429, 503, 504 | back off, watch again, no list |
-| 429 in the stream | back off, watch again, no list |
-| a broken connection in the stream | like an end by the server |
-| 410, when opening or as an ERROR item | back off, list at the last version |
-| a watch or a bookmark shows that the server is behind us (restored from a backup) | back off, list without a version |
-| the list answers 410 or "too large version" | list at once without a version (quorum read) |
-| a watch shorter than a second without an event | back off, list: it is an error, or this would spin |
-| silence beyond the inactivity limit | no fault: watch again from the last version, which asks the server |
-| an item that is no object, or of another kind | counted and skipped |
-
-The file is as long as the table: each row is a branch of one loop.
+| The server ends the watch, or the connection breaks | Resume the watch. Pause first if it lasted under 1 s |
+| Opening the watch fails with no response, 429, 503 or 504 | Back off and resume the watch |
+| An ERROR event with 429 | Back off and resume the watch |
+| 410, on opening or as an ERROR event | Back off and relist at the last version |
+| The server is behind the last version (restored from a backup) | Back off and relist with a consistent read |
+| A list fails with 410 or "too large resource version" | Relist at once with a consistent read |
+| A watch ends in under 1 s without any event | Back off and relist, to avoid a busy loop |
+| No data within the inactivity timeout | Resume the watch. This is not an error |
+| An event is malformed or has another kind | Count and skip it |
 """
 
 from __future__ import annotations
@@ -54,50 +49,50 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 PAGE_SIZE = 100
-"""Objects in one answer of a list: a whole answer is held while it is decoded, and memory never shrinks to before."""
+"""Objects per list page. A page is decoded as a whole, and the process rarely returns memory to the system."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 _SHORT_WATCH = 1.0
-_PAUSE_AFTER_NEWS = 0.2
-_RETRIABLE_OPEN = (TransportError, TooManyRequestsError, UnavailableError, ServerTimeoutError)
+_PAUSE_AFTER_CHANGE = 0.2
+_RETRIABLE_WATCH_ERRORS = (TransportError, TooManyRequestsError, UnavailableError, ServerTimeoutError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.reflector")
 
 
 class Sink(Protocol):
-    """Where a reflector puts what it learns; an informer is one. Called by the reflector's thread only."""
+    """The destination of a reflector, implemented by `Informer`. Only the reflector's thread calls it."""
 
     def trimmed(self, obj: JsonObject) -> JsonObject:
-        """What will be kept of an object of a list: until the list is complete no more of it is held."""
+        """Return the part of an object that will be stored, so that an incomplete list uses less memory."""
         ...
 
     def replace(self, keys: Collection[str], objects: Iterable[JsonObject], resource_version: str) -> None:
-        """These objects are all there are, as of this version.
+        """Replace all objects with the result of a list at this version.
 
-        `keys` are known at once; `objects`, in the same order, may be made while they are read.
+        `objects` has the same order as `keys` and may be produced lazily.
         """
         ...
 
     def upsert(self, obj: JsonObject) -> None:
-        """This object was added or changed."""
+        """Add or update an object."""
         ...
 
     def remove(self, obj: JsonObject) -> None:
-        """This object is gone; here is its last state."""
+        """Remove an object. `obj` is its final state."""
         ...
 
     def bookmark(self, resource_version: str) -> None:
-        """Nothing changed up to this version."""
+        """Record that there are no further changes up to this version."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class ReflectorOptions:
-    """Numbers of a reflector.
+    """Options of a reflector.
 
     Attributes:
-        watch_timeout: seconds a watch may last; each asks for a random one in [1, 2) times this.
-        internal_error_retry: seconds for which a 500 in the stream is retried in place; 0 lists again at once.
-        streaming_list: ask the server to stream the list (KEP-3157); falls back to a plain list by itself.
-        page_size: objects per page of a plain list.
+        watch_timeout: The minimum duration of a watch in seconds. Each watch lasts between one and two times this.
+        internal_error_retry: Seconds for which a watch is retried after a 500 before relisting. 0 relists at once.
+        streaming_list: Use a streaming list (KEP-3157), and fall back to a normal list if that fails.
+        page_size: Objects per page of a normal list.
     """
 
     watch_timeout: float = 300.0
@@ -107,20 +102,20 @@ class ReflectorOptions:
 
 
 class _ShortWatchError(Exception):
-    """The server ended a watch at once and without a word."""
+    """The server ended a watch immediately, without any event."""
 
 
 class Reflector:
-    """Runs list and watch into a sink until it is stopped; never raises for what the server does.
+    """Lists and watches one kind and writes the results to a sink. API errors are retried, never raised.
 
     Args:
-        source: where objects come from.
-        sink: where they go.
-        resource: the kind, to refuse foreign objects and to name things in logs.
-        clock: for back-off and ages.
-        options: numbers.
-        on_error: told of each failure, once per back-off.
-        rng: jitter.
+        source: Lists and watches the objects.
+        sink: Receives the objects.
+        resource: The expected kind. Objects of other kinds are skipped.
+        clock: Used for backoff and timing.
+        options: The options, or None for the defaults.
+        on_error: Called after each failure.
+        rng: The source of jitter.
     """
 
     def __init__(
@@ -140,7 +135,7 @@ class Reflector:
         self._clock = clock
         self._options = options or ReflectorOptions()
         self._on_error = on_error
-        self._rng = rng or random.Random()  # noqa: S311 - jitter needs no secrecy
+        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._backoff = Backoff(clock, self._rng)
         self._version = ""
         self._version_unusable = False
@@ -148,35 +143,35 @@ class Reflector:
         self._streaming_list = self._options.streaming_list
         self._last_contact = clock.monotonic()
         self.skipped = 0
-        """Items of the stream that were no objects of this kind."""
+        """The number of events and list items that were not objects of the expected kind."""
 
     @property
     def resource_version(self) -> str:
-        """The last version that the sink has taken."""
+        """The last resourceVersion that was applied to the sink."""
         return self._version
 
     def advance(self, version: str) -> None:
-        """The sink has taken everything up to this version. An older one, of a repeated event, is ignored."""
+        """Record that the sink has all changes up to this version. An older version is ignored."""
         if not is_older(version, self._version):
             self._version = version
             self._version_unusable = False
 
-    def is_news(self, version: str) -> bool:
-        """Whether the sink has yet to take this version; False for what cannot be compared."""
+    def is_newer(self, version: str) -> bool:
+        """Return whether this version is newer than the last applied one. False if they are not comparable."""
         return is_older(self._version, version)
 
-    def rebase(self, version: str) -> None:
-        """A complete list as of this version was taken: it is our position, even if we were further."""
+    def reset_version(self, version: str) -> None:
+        """Set the version after a complete list, even if it is older than the current one."""
         self._version = version
         self._version_unusable = False
 
     def check_not_ahead(self, version: str) -> None:
-        """A bookmark names the server's version: if it is older than ours, the server has lost what we know.
+        """Check that the version of a bookmark is not older than the last applied one.
 
-        Without this a watch from the future would stay silent until the server has caught up, without any error.
+        After a restore from a backup, a watch from a future version would otherwise stay silent without any error.
 
         Raises:
-            GoneError: it is older.
+            GoneError: The server is behind, so a relist is needed.
         """
         if is_older(version, self._version):
             self._version_unusable = True
@@ -184,15 +179,15 @@ class Reflector:
 
     @property
     def silence(self) -> float:
-        """Seconds since the server last said anything: the age of the store at worst."""
+        """Seconds since the API server last sent anything."""
         return max(0.0, self._clock.monotonic() - self._last_contact)
 
     def run(self, stop: StopSignal) -> None:
-        """List and watch until stopped."""
+        """List and watch until `stop` is set."""
         while not stop.is_set():
             try:
                 self._list_and_watch(stop)
-            except Exception as error:  # noqa: BLE001 - a bug or a bad answer must not end the loop
+            except Exception as error:  # noqa: BLE001 - a bug or a bad response must not end the loop
                 if stop.is_set():
                     return
                 self._report(error)
@@ -200,30 +195,32 @@ class Reflector:
 
     def _report(self, error: Exception) -> None:
         if isinstance(error, GoneError) and not self._version_unusable:
-            # Without bookmarks the version of a quiet kind grows old: that costs a list, and is nobody's fault.
-            _log.debug("version expired", resource=self.resource.group_resource, error=str(error))
+            # Without bookmarks, the version of a rarely changed kind expires. This is normal and only needs a relist.
+            _log.debug("resourceVersion expired, relisting", resource=self.resource.group_resource, error=str(error))
         elif isinstance(error, ApiError | _ShortWatchError):
             _log.warning("list or watch failed", resource=self.resource.group_resource, error=str(error))
         else:
-            _log.error("list or watch broke", resource=self.resource.group_resource, exc_info=error)
+            _log.error("unexpected error in list or watch", resource=self.resource.group_resource, exc_info=error)
         if self._on_error is not None:
             self._on_error(error)
-
-    # --- list ---------------------------------------------------------------------------------------------
 
     def _list_and_watch(self, stop: StopSignal) -> None:
         if self._streaming_list:
             try:
-                in_step = self._watch_once(stop, initial_events=True)
+                can_resume = self._watch_once(stop, initial_events=True)
             except (BadRequestError, InvalidError, ForbiddenError) as error:
-                # An older server, or a proxy that knows only lists: this will not get better.
+                # An older server or a proxy does not support streaming lists, so do not try again.
                 self._streaming_list = False
-                _log.info("no streaming list", resource=self.resource.group_resource, error=str(error))
+                _log.info(
+                    "streaming list not supported, using a normal list",
+                    resource=self.resource.group_resource,
+                    error=str(error),
+                )
             except _StreamingListFailed as failure:
                 if isinstance(failure.cause, StallError):
                     self._streaming_list = False
             else:
-                if in_step:
+                if can_resume:
                     self._watch_loop(stop)
                 return
         if stop.is_set():
@@ -237,25 +234,25 @@ class Reflector:
         return self._version or "0"
 
     def _list(self) -> None:
-        wanted = self._relist_version()
+        requested_version = self._relist_version()
         try:
-            items, version = self._list_pages(wanted)
+            items, version = self._list_pages(requested_version)
         except ApiError as error:
             if not (isinstance(error, GoneError) or is_too_large_resource_version(error)):
                 raise
             self._version_unusable = True
             items, version = self._list_pages("")
         self._last_contact = self._clock.monotonic()
-        self.take_list(items, version)
+        self.apply_list(items, version)
 
-    def take_list(self, collected: dict[str, bytes], version: str) -> None:
-        """Hand a complete list on. It is emptied: no object and its copy in the sink exist side by side for long."""
+    def apply_list(self, collected: dict[str, bytes], version: str) -> None:
+        """Pass a complete list to the sink. `collected` is emptied meanwhile, to avoid holding each object twice."""
         keys = list(collected)
         self.sink.replace(keys, (orjson.loads(collected.pop(key)) for key in keys), version)
-        self.rebase(version)
+        self.reset_version(version)
 
     def _list_pages(self, version: str) -> tuple[dict[str, bytes], str]:
-        # A concrete version is answered from the server's cache only when it is not paged.
+        # The API server can serve a list at a specific version from its watch cache only if the list is not paginated.
         concrete = version not in {"", "0"}
         limit = 0 if concrete and not self._paginated else self._options.page_size
         items: dict[str, bytes] = {}
@@ -267,28 +264,26 @@ class Reflector:
                 if not token:
                     raise
                 page = self._source.list(resource_version=version, limit=0, continue_token="")
-                return self._collected(page.items), page.resource_version
-            items |= self._collected(page.items)
+                return self._serialize_page(page.items), page.resource_version
+            items |= self._serialize_page(page.items)
             token = page.continue_token
             if not token:
                 return items, page.resource_version
             if version == "0":
                 self._paginated = True
 
-    def _collected(self, page: Collection[JsonObject]) -> dict[str, bytes]:
-        ours = [item for item in page if self.is_ours(item)]
-        self.skipped += len(page) - len(ours)
-        return {key_of(item): self.packed(item) for item in ours}
+    def _serialize_page(self, page: Collection[JsonObject]) -> dict[str, bytes]:
+        valid_items = [item for item in page if self.is_expected_kind(item)]
+        self.skipped += len(page) - len(valid_items)
+        return {key_of(item): self.serialize(item) for item in valid_items}
 
-    def packed(self, obj: JsonObject) -> bytes:
-        """An object of a list that is not complete yet: a tenth of what it takes unpacked."""
+    def serialize(self, obj: JsonObject) -> bytes:
+        """Serialize an object until its list is complete. As bytes, it takes a tenth of the memory."""
         # Copy the bytes, because the buffer that orjson returns is several times larger than its content.
         return memoryview(orjson.dumps(self.sink.trimmed(obj))).tobytes()
 
-    # --- watch --------------------------------------------------------------------------------------------
-
     def _watch_loop(self, stop: StopSignal) -> None:
-        """Watch again and again; returns when a list is needed."""
+        """Watch repeatedly, and return when a relist is needed."""
         internal_since: float | None = None
         while not stop.is_set():
             try:
@@ -297,7 +292,7 @@ class Reflector:
             except GoneError as error:
                 self._report(error)
                 return
-            except _RETRIABLE_OPEN as error:
+            except _RETRIABLE_WATCH_ERRORS as error:
                 if is_too_large_resource_version(error):
                     self._version_unusable = True
                     raise
@@ -312,11 +307,11 @@ class Reflector:
                 self._backoff.wait(stop)
 
     def _watch_once(self, stop: StopSignal, *, initial_events: bool) -> bool:
-        """One watch from open to end. True when the store is in step and a watch may go on from the last version."""
+        """Run one watch to its end. Return True if the next watch can resume from the last version."""
         version = self._relist_version() if initial_events else self._version
         if initial_events and version == "0":
             version = ""
-        session = _Session(self, collecting={} if initial_events else None, synthetic=version in {"", "0"})
+        session = _WatchSession(self, collecting={} if initial_events else None, synthetic=version in {"", "0"})
         try:
             self._run_session(session, version, stop)
         except (BadRequestError, InvalidError, ForbiddenError):
@@ -328,27 +323,27 @@ class Reflector:
             raise _StreamingListFailed(error) from error
         return not stop.is_set()
 
-    def _run_session(self, session: _Session, version: str, stop: StopSignal) -> None:
+    def _run_session(self, session: _WatchSession, version: str, stop: StopSignal) -> None:
         seconds = int(self._options.watch_timeout * (1 + self._rng.random()))
         watch = self._source.watch(
             resource_version=version, timeout_seconds=seconds, initial_events=session.collecting is not None
         )
         opened = self._clock.monotonic()
         self._last_contact = opened
-        remove = stop.on_set(watch.close)
+        unsubscribe = stop.on_set(watch.close)
         try:
             for event in watch:
                 self._last_contact = self._clock.monotonic()
-                session.take(event)
+                session.handle(event)
         except TransportError as error:
-            # The connection broke in the middle: like an end by the server, unless it was still the list.
+            # Treat a broken connection like a normal end of the watch, unless the streaming list is incomplete.
             if session.collecting is not None:
                 raise
-            # Not every server sends bookmarks for a quiet kind. If this one is gone, the next watch will say so.
+            # Not every server sends bookmarks, so inactivity is no error. If the server is down, the next watch fails.
             if not stop.is_set() and not isinstance(error, StallError):
                 self._report(error)
         finally:
-            remove()
+            unsubscribe()
             watch.close()
         if stop.is_set():
             return
@@ -358,16 +353,16 @@ class Reflector:
             return
         if session.events == 0:
             raise _ShortWatchError("the server ended the watch in under a second without an event")
-        # Whatever it said: a bookmark or an event that we have already is no reason to ask again at once. One that
-        # told something new is worth asking again soon: there are only as many of those as there are changes.
-        if session.news:
+        # Always pause after a short watch, to avoid a busy loop. Pause only briefly if the watch delivered a real
+        # change, because the number of such watches is limited by the number of changes.
+        if session.saw_change:
             self._backoff.reset()
-            self._clock.sleep(_PAUSE_AFTER_NEWS, stop)
+            self._clock.sleep(_PAUSE_AFTER_CHANGE, stop)
         else:
             self._backoff.wait(stop)
 
-    def is_ours(self, obj: JsonObject) -> bool:
-        """Whether this is an object of the reflected kind with metadata (a Table, a Status or a stranger is not)."""
+    def is_expected_kind(self, obj: JsonObject) -> bool:
+        """Return whether this is a named object of the expected kind, and not for example a Table or a Status."""
         metadata = obj.get("metadata")
         if not isinstance(metadata, dict) or not metadata.get("name"):
             return False
@@ -375,22 +370,22 @@ class Reflector:
 
 
 def key_of(obj: JsonObject) -> str:
-    """The store key of an object with metadata."""
+    """Return the store key of an object in JSON form."""
     metadata = obj["metadata"]
     return object_key(metadata.get("namespace"), metadata["name"])
 
 
-class _StreamingListFailed(Exception):  # noqa: N818 - a signal inside this module, not an error of the caller
+class _StreamingListFailed(Exception):  # noqa: N818 - control flow inside this module
     def __init__(self, cause: ApiError) -> None:
         super().__init__(str(cause))
         self.cause = cause
 
 
-class _Session:
-    """The items of one watch.
+class _WatchSession:
+    """Processes the events of one watch.
 
-    `collecting` holds the objects of a streaming list, as bytes, until its closing bookmark. `synthetic` is true while
-    a watch that began at no version sends what exists as ADDED in no order of versions: those do not move our position.
+    `collecting` holds the serialized objects of a streaming list until its final bookmark. `synthetic` is true while
+    a watch without a start version sends the existing objects. They are unordered, so they do not advance the version.
     """
 
     def __init__(self, reflector: Reflector, *, collecting: dict[str, bytes] | None, synthetic: bool) -> None:
@@ -398,10 +393,10 @@ class _Session:
         self.collecting = collecting
         self._synthetic = synthetic
         self.events = 0
-        self.news = False
+        self.saw_change = False
 
-    def take(self, event: WatchEvent) -> None:
-        """Act on one item; raises the ApiError of an ERROR item."""
+    def handle(self, event: WatchEvent) -> None:
+        """Process one event. An ERROR event is raised as an ApiError."""
         reflector = self._reflector
         sink = reflector.sink
         obj = event.object
@@ -412,9 +407,9 @@ class _Session:
         if event.type == "BOOKMARK":
             self._bookmark(metadata if isinstance(metadata, dict) else {}, version)
             return
-        if event.type not in {"ADDED", "MODIFIED", "DELETED"} or not reflector.is_ours(obj):
+        if event.type not in {"ADDED", "MODIFIED", "DELETED"} or not reflector.is_expected_kind(obj):
             reflector.skipped += 1
-            _log.warning("item skipped", resource=reflector.resource.group_resource, type=event.type)
+            _log.warning("skipping malformed watch event", resource=reflector.resource.group_resource, type=event.type)
             return
         self.events += 1
         if self.collecting is not None:
@@ -422,7 +417,7 @@ class _Session:
             if event.type == "DELETED":
                 self.collecting.pop(key, None)
             else:
-                self.collecting[key] = reflector.packed(obj)
+                self.collecting[key] = reflector.serialize(obj)
             return
         if event.type == "DELETED":
             sink.remove(obj)
@@ -431,7 +426,7 @@ class _Session:
         if event.type != "ADDED":
             self._synthetic = False
         if version and not self._synthetic:
-            self.news = self.news or reflector.is_news(version)
+            self.saw_change = self.saw_change or reflector.is_newer(version)
             reflector.advance(version)
 
     def _bookmark(self, metadata: JsonObject, version: str) -> None:
@@ -443,7 +438,7 @@ class _Session:
             if (metadata.get("annotations") or {}).get(INITIAL_EVENTS_END) != "true":
                 return
             collected, self.collecting = self.collecting, None
-            reflector.take_list(collected, version)
+            reflector.apply_list(collected, version)
         else:
             reflector.check_not_ahead(version)
             reflector.sink.bookmark(version)

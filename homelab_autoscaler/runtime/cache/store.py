@@ -17,12 +17,12 @@ Transform = Callable[[JsonObject], JsonObject]
 
 
 def object_key(namespace: str | None, name: str) -> str:
-    """`namespace/name`, or `name` for cluster-scoped objects. The uid is not part of it: keys outlive objects."""
+    """Return `namespace/name`, or `name` for a cluster-scoped object. A re-created object has the same key."""
     return f"{namespace}/{name}" if namespace else name
 
 
 def strip_managed_fields(obj: JsonObject) -> JsonObject:
-    """The default transform: field ownership is the server's business and half of an object's size."""
+    """Return the object without `managedFields`, which the operator never reads and which is half its size."""
     metadata = obj.get("metadata")
     if isinstance(metadata, dict) and "managedFields" in metadata:
         return {**obj, "metadata": {key: value for key, value in metadata.items() if key != "managedFields"}}
@@ -30,10 +30,9 @@ def strip_managed_fields(obj: JsonObject) -> JsonObject:
 
 
 class Store(Generic[T]):
-    """Objects of one kind by key, with indexes. Every method is atomic and may be called from any thread.
+    """The objects of one kind, by key and by index. Every method is atomic and thread-safe.
 
-    Guarantee: `get`, `list` and `by_index` return what the store held at one moment. Non-guarantee: that moment may
-    be behind the server's; see `version`.
+    Reads return a consistent snapshot, which can lag behind the API server. See `version`.
     """
 
     def __init__(self, kind: type[T], indexers: Mapping[str, Indexer[T]] | None = None) -> None:
@@ -45,24 +44,22 @@ class Store(Generic[T]):
         self._version = ""
         self._rewinds = 0
 
-    # --- reads --------------------------------------------------------------------------------------------
-
     def get(self, key: str) -> T | None:
-        """The object of that key, None if there is none."""
+        """Return the object with this key, or None."""
         with self._lock:
             return self._objects.get(key)
 
     def list(self, namespace: str | None = None) -> list[T]:
-        """All objects, or those of one namespace, in the order in which they became known."""
+        """Return all objects, or those in one namespace, in insertion order."""
         with self._lock:
             keys: Iterable[str] = self._objects if not namespace else self._namespaces.get(namespace, ())
             return [self._objects[key] for key in keys]
 
     def by_index(self, name: str, value: str) -> builtins.list[T]:
-        """Objects with that value in that index; an empty value matches nothing.
+        """Return the objects that have a value in an index. The empty string matches nothing.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         with self._lock:
             if name == NAMESPACE_INDEX:
@@ -71,26 +68,26 @@ class Store(Generic[T]):
             return [self._objects[key] for key in keys]
 
     def index_values(self, name: str) -> builtins.list[str]:
-        """The values that objects have in an index.
+        """Return all values in an index.
 
         Raises:
-            KeyError: no index has that name.
+            KeyError: There is no such index.
         """
         with self._lock:
             return self._indices.values(name)
 
     def keys(self) -> builtins.list[str]:
-        """The keys of all objects."""
+        """Return the keys of all objects."""
         with self._lock:
             return list(self._objects)
 
     def version_of(self, key: str) -> str | None:
-        """resourceVersion of one object, None if there is none."""
+        """Return the resourceVersion of an object, or None if it is not stored."""
         obj = self.get(key)
         return None if obj is None else obj.metadata.resource_version
 
     def uid_of(self, key: str) -> str | None:
-        """Uid of one object, None if there is none."""
+        """Return the UID of an object, or None if it is not stored."""
         obj = self.get(key)
         return None if obj is None else obj.uid
 
@@ -102,18 +99,18 @@ class Store(Generic[T]):
 
     @property
     def version(self) -> str:
-        """The resourceVersion up to which everything is in the store (from lists, events and bookmarks)."""
+        """The resourceVersion up to which the store contains all changes."""
         return self._version
 
     @property
     def rewinds(self) -> int:
-        """How often a list had a lower version than the store: the server was restored from a backup."""
+        """How often a list had an older version than the store, which means that etcd was restored from a backup."""
         return self._rewinds
 
-    # --- writes, by the informer --------------------------------------------------------------------------
+    # Only the informer calls the following methods.
 
     def put(self, key: str, model: T) -> T | None:
-        """Keep an object; returns the one it replaces."""
+        """Add or replace an object, and return the previous one."""
         with self._lock:
             old = self._objects.get(key)
             self._objects[key] = model
@@ -122,7 +119,7 @@ class Store(Generic[T]):
             return old
 
     def drop(self, key: str) -> T | None:
-        """Forget an object and return it, None if it was not there."""
+        """Remove an object and return it, or return None if it is not stored."""
         with self._lock:
             old = self._objects.pop(key, None)
             if old is None:
@@ -135,7 +132,7 @@ class Store(Generic[T]):
             return old
 
     def set_version(self, version: str, *, authoritative: bool = False) -> None:
-        """Note that the store is in step with this version; only a list (`authoritative`) may go back."""
+        """Set the version of the store. It can decrease only after a list (`authoritative`)."""
         if not version:
             return
         with self._lock:
@@ -146,25 +143,25 @@ class Store(Generic[T]):
             self._version = version
 
     def add_indexers(self, indexers: Mapping[str, Indexer[T]]) -> None:
-        """Add indexes and build them over what is there.
+        """Add indexes and fill them with the stored objects.
 
         Raises:
-            ValueError: a name is taken.
+            ValueError: A name is already in use.
         """
         with self._lock:
             for name, function in indexers.items():
                 self._indices.add(name, function, self._objects.items())
 
     def indexers(self) -> dict[str, Indexer[T]]:
-        """The index functions by name, beside the namespace index."""
+        """Return the index functions by name, without the built-in namespace index."""
         with self._lock:
             return self._indices.functions()
 
 
 def is_older(version: str, than: str) -> bool:
-    """Whether one resourceVersion of a kind is older than another; False when they cannot be compared.
+    """Return whether one resourceVersion is older than another. False if they are not comparable.
 
-    Versions of one kind are ordered integers (guaranteed by Kubernetes since 1.35, true before).
+    The versions of one kind are increasing integers. Kubernetes guarantees this since 1.35, and it held before.
     """
     if not (version.isdigit() and than.isdigit()):
         return False

@@ -21,8 +21,8 @@ from homelab_autoscaler.runtime.certs.pki import (
     renewal_reason,
 )
 from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
+from homelab_autoscaler.runtime.client.patch import JsonPatch
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
-from homelab_autoscaler.runtime.patch import JsonPatch
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

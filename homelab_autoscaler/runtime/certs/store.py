@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api.core import Secret
 from homelab_api.meta import ObjectMeta
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError, TransportError
-from homelab_autoscaler.runtime.patch import MergePatch
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
@@ -56,6 +56,6 @@ class SecretStore:
 def read_entry(secret: Secret | None, key: str) -> bytes:
     """Return a decoded entry, or b"" if it is missing or malformed."""
     try:
-        return secret.entry(key) if secret else b""
+        return secret.decode_entry(key) if secret else b""
     except (KeyError, ValueError):
         return b""

@@ -1,20 +1,20 @@
-"""Talking to the API server: `Client` for typed requests, `Transport` for the HTTP below it."""
+"""The Kubernetes API client. `Client` sends typed requests, and `Transport` is the HTTP layer below it."""
 
 from homelab_autoscaler.runtime.client.client import Client, ObjectList, Propagation
+from homelab_autoscaler.runtime.client.hooks import RequestCheck, RequestInfo, ResponseObserver, Write, WriteObserver
 from homelab_autoscaler.runtime.client.ratelimit import TokenBucket
 from homelab_autoscaler.runtime.client.retry import NO_RETRY, RetryPolicy
-from homelab_autoscaler.runtime.client.told import AnswerObserver, Asked, RequestRule, Write, WriteObserver
 from homelab_autoscaler.runtime.client.transport import Reply, Stream, Transport
 
 __all__ = [
     "NO_RETRY",
-    "AnswerObserver",
-    "Asked",
     "Client",
     "ObjectList",
     "Propagation",
     "Reply",
-    "RequestRule",
+    "RequestCheck",
+    "RequestInfo",
+    "ResponseObserver",
     "RetryPolicy",
     "Stream",
     "TokenBucket",

@@ -1,4 +1,4 @@
-"""Client: typed requests that always ask the API server. Cached reads are a Lister's business."""
+"""A typed client that always calls the API server. For cached reads, use a `Lister`."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ import orjson
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime import deadline
+from homelab_autoscaler.runtime.client.hooks import RequestCheck, RequestInfo, ResponseObserver, Write, WriteObserver
+from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, merge
 from homelab_autoscaler.runtime.client.paths import collection_path, object_path, with_query
 from homelab_autoscaler.runtime.client.retry import RetryPolicy
-from homelab_autoscaler.runtime.client.told import AnswerObserver, Asked, RequestRule, Write, WriteObserver
 from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, Transport
 from homelab_autoscaler.runtime.errors import (
     ApiError,
@@ -22,16 +23,15 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     from_reply,
 )
-from homelab_autoscaler.runtime.patch import ApplyPatch, JsonPatch, MergePatch, Patch, merge
 from homelab_autoscaler.runtime.stop import StopSignal
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from homelab_api.core import Pod
+    from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.client.transport import Reply
     from homelab_autoscaler.runtime.clock import Clock
-    from homelab_autoscaler.runtime.config import ClientConfig
 
 T = TypeVar("T", bound=KubeObject)
 Propagation = Literal["Background", "Foreground", "Orphan"]
@@ -40,11 +40,11 @@ PAGE_SIZE = 100
 
 @dataclass(frozen=True, slots=True)
 class ObjectList(Generic[T]):
-    """A list as of one moment of the server.
+    """The result of a list request, which is a consistent snapshot.
 
     Attributes:
-        items: the objects, in the server's order (by namespace and name).
-        resource_version: the moment; a watch may start from it.
+        items: The objects, sorted by namespace and name.
+        resource_version: The version of the snapshot. A watch can start from it.
     """
 
     items: list[T]
@@ -52,21 +52,20 @@ class ObjectList(Generic[T]):
 
 
 class Client:
-    """Reads and writes that go to the API server; safe to share between threads.
+    """A thread-safe, uncached client for the API server.
 
-    Guarantee: a method returns only what the server answered. Failures are ApiError; a TransportError means that
-    nobody knows whether a write happened: read back. Requests are repeated as `retry` says, never beyond its bounds,
-    and never past the time limit of the reconcile that they belong to (`deadline`).
+    Failures raise `ApiError`. After a `TransportError`, a write may or may not have happened, so read the object
+    again. Requests are retried according to `retry`, but never after the deadline of the current reconcile.
 
     Args:
-        config: where and as whom.
-        clock: for waits between attempts.
-        transport: share a pool with others; made from `config` if None.
-        field_manager: the owner of the fields that this client writes.
-        retry: bounds of repetition.
-        timeout: seconds for one attempt.
-        guard: called before each attempt of a write; raises to refuse it (a manager that lost its lead).
-        rng: jitter.
+        config: The server address and the credentials.
+        clock: Used to wait between attempts.
+        transport: An existing connection pool. By default, one is created from `config`.
+        field_manager: The field manager of this client's writes.
+        retry: The retry policy.
+        timeout: The timeout of one attempt in seconds.
+        guard: Called before each write attempt. It raises to prevent the write, for example if leadership is lost.
+        rng: The source of jitter.
     """
 
     def __init__(
@@ -85,28 +84,26 @@ class Client:
         self.config = config
         self._clock = clock
         self._field_manager = field_manager
-        self._as_manager = with_query("", {"fieldManager": field_manager})
+        self._field_manager_query = with_query("", {"fieldManager": field_manager})
         self._retry = retry or RetryPolicy()
         self._timeout = timeout
         self._guard = guard
-        self._rng = rng or random.Random()  # noqa: S311 - jitter needs no secrecy
+        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._closing = StopSignal()
-        self._observers: list[WriteObserver] = []
-        self._answers: list[AnswerObserver] = []
-        self._rules: list[RequestRule] = []
-
-    # --- reads --------------------------------------------------------------------------------------------
+        self._write_observers: list[WriteObserver] = []
+        self._response_observers: list[ResponseObserver] = []
+        self._request_checks: list[RequestCheck] = []
 
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
-        """Read one object.
+        """Get one object.
 
         Raises:
-            NotFoundError: it does not exist.
-            KindNotServedError: its kind is not served; the object may well be there.
-            ApiError: any other answer.
+            NotFoundError: The object does not exist.
+            KindNotServedError: The API server does not serve the kind. The object may still exist.
+            ApiError: The request failed for another reason.
         """
-        asked = Asked("get", kind, namespace or "", name)
-        return kind.from_json(self._json(asked, "GET", object_path(kind.resource, name, namespace)))
+        request_info = RequestInfo("get", kind, namespace or "", name)
+        return kind.from_json(self._request_json(request_info, "GET", object_path(kind.resource, name, namespace)))
 
     def list(
         self,
@@ -117,108 +114,110 @@ class Client:
         field_selector: str | None = None,
         known: Callable[[JsonObject], T | None] | None = None,
     ) -> ObjectList[T]:
-        """Read all objects of a kind, of one namespace or of all, in pages of 500.
+        """List the objects of a kind, in pages of `PAGE_SIZE`.
 
-        All pages show the same moment. If the server forgets that moment half-way, the list starts over unpaged.
+        If the continue token expires, the list is repeated without pagination.
 
         Args:
-            kind: which objects.
-            namespace: only there; None for all.
-            label_selector: only those with such labels.
-            field_selector: only those with such fields.
-            known: given an object's metadata, the model of that very uid and resourceVersion, so that it is not decoded
-                once more; None if there is none.
+            kind: The kind to list.
+            namespace: The namespace, or None for all.
+            label_selector: A label selector.
+            field_selector: A field selector.
+            known: Given an item's metadata, returns an already decoded object with the same UID and
+                resourceVersion, or None. This avoids decoding the item again.
         """
 
-        def read(item: JsonObject) -> T:
+        def decode(item: JsonObject) -> T:
             found = None if known is None else known(item["metadata"])
             return kind.from_json(item) if found is None else found
 
         selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
-        asked = Asked("list", kind, namespace or "")
+        request_info = RequestInfo("list", kind, namespace or "")
         path = collection_path(kind.resource, namespace)
         try:
             items: list[T] = []
             version = ""
-            for page in self._pages(asked, path, selectors):
-                items.extend(map(read, page.get("items") or []))
+            for page in self._pages(request_info, path, selectors):
+                items.extend(map(decode, page.get("items") or []))
                 version = page["metadata"].get("resourceVersion", "")
             return ObjectList(items, version)
         except GoneError:
-            page = self._json(asked, "GET", with_query(path, selectors))
-            entries = list(map(read, page.get("items") or []))
+            page = self._request_json(request_info, "GET", with_query(path, selectors))
+            entries = list(map(decode, page.get("items") or []))
             return ObjectList(entries, page["metadata"].get("resourceVersion", ""))
 
-    def _pages(self, asked: Asked, path: str, selectors: dict[str, str | None]) -> Iterator[JsonObject]:
+    def _pages(self, request_info: RequestInfo, path: str, selectors: dict[str, str | None]) -> Iterator[JsonObject]:
         token: str | None = None
         while True:
-            page = self._json(asked, "GET", with_query(path, {**selectors, "limit": PAGE_SIZE, "continue": token}))
+            page = self._request_json(
+                request_info, "GET", with_query(path, {**selectors, "limit": PAGE_SIZE, "continue": token})
+            )
             yield page
             token = page.get("metadata", {}).get("continue") or None
             if token is None:
                 return
 
-    # --- writes -------------------------------------------------------------------------------------------
-
     def create(self, obj: T) -> T:
-        """Create an object; its namespace is its metadata's.
+        """Create an object in the namespace that its metadata specifies.
 
         Raises:
-            AlreadyExistsError: an object of that name is there.
-            InvalidError: the schema or a rule refuses it; `causes` name the fields.
-            TransportError: unknown outcome; not repeated.
+            AlreadyExistsError: An object with this name exists.
+            InvalidError: The object failed validation. `causes` lists the fields.
+            TransportError: The outcome is unknown. The request is not retried if it may have been sent.
         """
         return self.create_json(type(obj), obj.to_json(), obj.metadata.namespace)
 
     def create_json(self, kind: type[T], body: JsonObject, namespace: str | None, *, dry_run: bool = False) -> T:
-        """Create from JSON, for fields that the model does not know; apiVersion and kind are filled in. See create.
+        """Create an object from JSON, which can contain fields that the model lacks. See `create` for errors.
 
-        A dry run is judged like a true one, by admission too, and stores nothing.
+        apiVersion and kind are filled in. A dry run goes through validation and admission, but stores nothing.
         """
         body = {"apiVersion": kind.resource.api_version, "kind": kind.resource.kind, **body}
         name = body.get("metadata", {}).get("name", "")
-        asked = Asked("create", kind, namespace or "", name, dry_run=dry_run)
+        request_info = RequestInfo("create", kind, namespace or "", name, dry_run=dry_run)
         query = {"fieldManager": self._field_manager, "dryRun": "All" if dry_run else None}
         target = with_query(collection_path(kind.resource, namespace), query)
-        created = kind.from_json(self._json(asked, "POST", target, body=body, repeatable=False))
+        created = kind.from_json(self._request_json(request_info, "POST", target, body=body, repeatable=False))
         if not dry_run:
-            self._wrote(kind, created)
+            self._record_write(kind, created)
         return created
 
     def update(self, obj: T) -> T:
-        """Replace the whole object (PUT); with its resourceVersion in the metadata the server compares.
+        """Replace the whole object with a PUT request.
 
-        Fields that the model does not know are lost: only for kinds whose model is complete. Prefer `patch`.
+        Fields that the model lacks are lost, so prefer `patch` unless the model is complete.
 
         Raises:
-            ConflictError: the object has changed since.
+            ConflictError: The object's resourceVersion is out of date.
         """
-        asked = Asked("update", type(obj), obj.namespace, obj.name)
+        request_info = RequestInfo("update", type(obj), obj.namespace, obj.name)
         path = object_path(obj.resource, obj.name, obj.metadata.namespace)
-        updated = type(obj).from_json(self._json(asked, "PUT", path + self._as_manager, body=obj.to_json()))
-        self._wrote(type(obj), updated)
+        updated = type(obj).from_json(
+            self._request_json(request_info, "PUT", path + self._field_manager_query, body=obj.to_json())
+        )
+        self._record_write(type(obj), updated)
         return updated
 
     def patch(
         self, kind: type[T], name: str, namespace: str | None, patch: Patch, *, subresource: str | None = None
     ) -> T:
-        """Change part of an object and return the whole of it.
+        """Patch an object and return the result.
 
         Raises:
-            NotFoundError: no such object (except with ApplyPatch, which creates it).
-            ConflictError: a resourceVersion or test in the patch does not hold, or another manager owns a field.
-            PatchTestError: a JSON patch whose tests do not hold, or that removes what is not there.
-            InvalidError: the result breaks the schema or a rule.
+            NotFoundError: The object does not exist. An `ApplyPatch` creates it instead.
+            ConflictError: The resourceVersion in the patch is out of date, or another manager owns a field.
+            PatchTestError: A `test` operation of a JSON patch failed, or the patch removes a missing field.
+            InvalidError: The patched object failed validation.
         """
         path = object_path(kind.resource, name, namespace, subresource)
-        target = path + self._as_manager
+        target = path + self._field_manager_query
         if isinstance(patch, ApplyPatch):
             manager = patch.field_manager or self._field_manager
             if manager is None:
                 raise ValueError("server-side apply needs a field manager: give one to the ApplyPatch or the Client")
             target = with_query(path, {"fieldManager": manager, "force": patch.force or None})
-        body = self._json(
-            Asked("patch", kind, namespace or "", name, subresource or ""),
+        body = self._request_json(
+            RequestInfo("patch", kind, namespace or "", name, subresource or ""),
             "PATCH",
             target,
             body=patch.body,
@@ -226,23 +225,22 @@ class Client:
             repeatable=patch.repeatable,
         )
         patched = kind.from_json(body)
-        self._wrote(kind, patched)
+        self._record_write(kind, patched)
         return patched
 
     def patch_status(self, current: T, status: JsonObject, *, resource_version: str | None = None) -> T:
-        """Merge-patch the status subresource; no request is made when that would change nothing of `current`.
+        """Merge-patch the status subresource, unless the patch would not change `current`.
 
-        `current` decides what counts as a change, so it may be a cached object: if it is old, the worst cases are a
-        write that changes nothing, or one skipped that the next pass makes. A value that the model does not know
-        counts as changed.
+        `current` may come from the cache. If it is stale, the worst case is a redundant write, or a skipped write
+        that the next reconcile makes. A field that the model lacks always counts as changed.
 
         Args:
-            current: the object as last read.
-            status: the fields to change; null deletes one, a list replaces the whole list.
-            resource_version: fail with ConflictError unless the object still has it.
+            current: The object as it was last read.
+            status: The fields to change. None deletes a field, and a list replaces the whole list.
+            resource_version: Raise ConflictError unless the object still has this version.
 
         Returns:
-            The object after the write, or `current` itself when nothing was written.
+            The patched object, or `current` itself if no request was sent.
         """
         dumped = current.model_dump(mode="json", by_alias=True, exclude_none=True, include={"status"})
         before = dumped.get("status", {})
@@ -266,13 +264,13 @@ class Client:
         propagation: Propagation | None = None,
         grace_period: int | None = None,
     ) -> None:
-        """Ask for the end of an object; with finalizers it stays, marked, until they are gone.
+        """Delete an object. If it has finalizers, it remains with a deletionTimestamp until they are removed.
 
-        A repeat after a lost reply may answer NotFoundError although this call deleted it.
+        If a response is lost, the retry can raise NotFoundError even though this call deleted the object.
 
         Raises:
-            NotFoundError: it does not exist.
-            ConflictError: it has another uid or resourceVersion than the ones given.
+            NotFoundError: The object does not exist.
+            ConflictError: The `uid` or `resource_version` precondition failed.
         """
         preconditions = {"uid": uid, "resourceVersion": resource_version}
         body: JsonObject = {
@@ -283,21 +281,22 @@ class Client:
             "gracePeriodSeconds": grace_period,
         }
         body = {key: value for key, value in body.items() if value is not None}
-        asked = Asked("delete", kind, namespace or "", name)
-        reply = self._json(asked, "DELETE", object_path(kind.resource, name, namespace), body=body)
-        if self._observers:
+        request_info = RequestInfo("delete", kind, namespace or "", name)
+        reply = self._request_json(request_info, "DELETE", object_path(kind.resource, name, namespace), body=body)
+        if self._write_observers:
             metadata = reply.get("metadata") if reply.get("kind") != "Status" else None
-            marked = bool(metadata and metadata.get("deletionTimestamp"))
-            seen = metadata.get("uid", "") if metadata else (reply.get("details") or {}).get("uid", "")
-            version = metadata.get("resourceVersion", "") if metadata and marked else ""
-            self._tell(Write(kind, namespace or "", name, uid or seen, version, deleted=True))
+            is_deleting = bool(metadata and metadata.get("deletionTimestamp"))
+            deleted_uid = metadata.get("uid", "") if metadata else (reply.get("details") or {}).get("uid", "")
+            version = metadata.get("resourceVersion", "") if metadata and is_deleting else ""
+            self._notify_write(Write(kind, namespace or "", name, uid or deleted_uid, version, deleted=True))
 
     def evict(self, pod: Pod, *, grace_period: int | None = None, dry_run: bool = False) -> None:
-        """Ask to evict this very pod (by uid) through the Eviction API, which honours disruption budgets.
+        """Evict a pod through the Eviction API, which respects PodDisruptionBudgets.
 
         Raises:
-            TooManyRequestsError: a budget blocks it (`disruption_budget` is True then); not repeated here.
-            NotFoundError: it is gone. ConflictError: another pod has its name.
+            TooManyRequestsError: A PodDisruptionBudget blocks the eviction. This is not retried.
+            NotFoundError: The pod no longer exists.
+            ConflictError: The name now belongs to a pod with a different UID.
         """
         options: JsonObject = {"preconditions": {"uid": pod.uid}}
         if dry_run:
@@ -311,40 +310,45 @@ class Client:
             "deleteOptions": options,
         }
         path = object_path(pod.resource, pod.name, pod.namespace, "eviction")
-        self._json(
-            Asked("create", type(pod), pod.namespace, pod.name, "eviction"), "POST", path, body=body, repeatable=False
+        self._request_json(
+            RequestInfo("create", type(pod), pod.namespace, pod.name, "eviction"),
+            "POST",
+            path,
+            body=body,
+            repeatable=False,
         )
 
-    # --- around -------------------------------------------------------------------------------------------
-
     def on_write(self, observer: WriteObserver) -> None:
-        """Be told of each write that the server took, in the writing thread, right after its reply."""
-        self._observers.append(observer)
+        """Register a callback for each successful write. It runs in the writing thread."""
+        self._write_observers.append(observer)
 
-    def on_answer(self, observer: AnswerObserver) -> None:
-        """Be told how each request ended, in the asking thread, before its caller knows."""
-        self._answers.append(observer)
+    def on_answer(self, observer: ResponseObserver) -> None:
+        """Register a callback for the outcome of each request.
 
-    def obey(self, rule: RequestRule) -> None:
-        """Ask this before each request of any kind; what it raises is the request's end, and nothing is sent."""
-        self._rules.append(rule)
+        It runs in the calling thread before the call returns.
+        """
+        self._response_observers.append(observer)
+
+    def before_request(self, check: RequestCheck) -> None:
+        """Register a callback that runs before each request. If it raises, the request is not sent."""
+        self._request_checks.append(check)
 
     def close(self) -> None:
-        """Stop repeating requests and drop idle connections."""
+        """Stop retrying requests and close the idle connections."""
         self._closing.set()
         self.transport.close()
 
-    def _wrote(self, kind: type[KubeObject], obj: KubeObject) -> None:
-        if self._observers:
-            self._tell(Write(kind, obj.namespace, obj.name, obj.uid, obj.metadata.resource_version))
+    def _record_write(self, kind: type[KubeObject], obj: KubeObject) -> None:
+        if self._write_observers:
+            self._notify_write(Write(kind, obj.namespace, obj.name, obj.uid, obj.metadata.resource_version))
 
-    def _tell(self, write: Write) -> None:
-        for observer in self._observers:
+    def _notify_write(self, write: Write) -> None:
+        for observer in self._write_observers:
             observer(write)
 
-    def _json(
+    def _request_json(
         self,
-        asked: Asked,
+        request_info: RequestInfo,
         method: str,
         target: str,
         *,
@@ -352,34 +356,34 @@ class Client:
         content_type: str = "application/json",
         repeatable: bool = True,
     ) -> JsonObject:
-        for rule in self._rules:
-            rule(asked)
+        for check in self._request_checks:
+            check(request_info)
         data = None if body is None else orjson.dumps(body)
         try:
             reply = self._send(method, target, data, content_type, repeatable=repeatable)
         except ApiError as error:
-            for observer in self._answers:
-                observer(asked, error)
+            for observer in self._response_observers:
+                observer(request_info, error)
             raise
-        for observer in self._answers:
-            observer(asked, None)
+        for observer in self._response_observers:
+            observer(request_info, None)
         try:
-            answer = orjson.loads(reply.body)
+            decoded = orjson.loads(reply.body)
         except orjson.JSONDecodeError as error:
             raise TransportError(f"{method} {target}: the answer is not JSON: {error}") from error
-        if not isinstance(answer, dict):
+        if not isinstance(decoded, dict):
             raise TransportError(f"{method} {target}: the answer is not an object")
-        return answer
+        return decoded
 
     def _send(self, method: str, target: str, data: bytes | None, content_type: str, *, repeatable: bool) -> Reply:
         started = self._clock.monotonic()
         attempt = 0
         while True:
             attempt += 1
-            left = deadline.check(self._clock)
+            time_left = deadline.check(self._clock)
             if self._guard is not None and method != "GET":
                 self._guard()
-            timeout = self._timeout if left is None else min(self._timeout, left)
+            timeout = self._timeout if time_left is None else min(self._timeout, time_left)
             error: ApiError
             try:
                 reply = self.transport.request(method, target, body=data, content_type=content_type, timeout=timeout)
@@ -393,12 +397,12 @@ class Client:
                     error = InvalidError(error.message, status=error.status, details=error.details)
             delay = self._retry.delay(error, attempt, repeatable=repeatable, rng=self._rng)
             elapsed = self._clock.monotonic() - started
-            left = deadline.remaining(self._clock)
-            budget = self._retry.total - elapsed if left is None else min(left, self._retry.total - elapsed)
+            time_left = deadline.remaining(self._clock)
+            budget = self._retry.total - elapsed if time_left is None else min(time_left, self._retry.total - elapsed)
             if delay is None or delay > budget or self._clock.sleep(delay, self._closing):
                 try:
                     raise error
                 finally:
-                    # It has this frame in its traceback, and so all that its callers hold: a name for it here would
-                    # close the circle, and keep that until the collector comes.
+                    # The traceback refers to this frame. Keeping the variable would create a reference cycle, which
+                    # would keep all objects of the callers alive until the next garbage collection.
                     del error

@@ -1,4 +1,4 @@
-"""A token bucket shared by all users of one client."""
+"""A thread-safe token bucket rate limiter."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ if TYPE_CHECKING:
 
 
 class TokenBucket:
-    """`rate` tokens per second, at most `burst` saved. `reserve` never blocks: it says how long to wait.
+    """A bucket that gains `rate` tokens per second and holds at most `burst` tokens. No method blocks.
 
-    A reservation is final: the wait of the next caller already counts this one, so callers form a fair line.
+    A reservation cannot be cancelled and delays later callers, so callers are served in order.
     """
 
     def __init__(self, rate: float, burst: int, clock: Clock) -> None:
@@ -26,14 +26,14 @@ class TokenBucket:
         self._last = clock.monotonic()
 
     def reserve(self) -> float:
-        """Take one token and return the seconds until it is really there (0 if it is)."""
+        """Reserve a token and return the seconds to wait until it is available."""
         with self._lock:
             self._refill()
             self._tokens -= 1.0
             return max(0.0, -self._tokens / self._rate)
 
     def try_take(self) -> bool:
-        """Take one token if there is one."""
+        """Take a token if one is available, and return whether one was."""
         with self._lock:
             self._refill()
             if self._tokens < 1.0:

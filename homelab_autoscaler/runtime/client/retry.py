@@ -1,13 +1,13 @@
-"""When a request is sent again.
+"""The policy for retrying API requests.
 
-| answer | GET, PUT, DELETE, merge and apply patches | POST, JSON patch |
+| Response | GET, PUT, DELETE, merge and apply patches | POST and JSON patches |
 |---|---|---|
-| 429 | yes, after Retry-After or back-off | same |
-| 503 with Retry-After | yes, after it | same |
-| 500, 502, 503, 504 | yes, with back-off | no: the write may be committed |
-| no answer | yes, with back-off | only if no connection was made |
+| 429 | Retry after Retry-After or a backoff | The same |
+| 503 with Retry-After | Retry after that time | The same |
+| 500, 502, 503, 504 | Retry after a backoff | No retry, because the write may be committed |
+| None | Retry after a backoff | Retry only if the request was not sent |
 
-Attempts are bounded by number and by total time. A disruption budget's 429 is an answer, not load: never repeated.
+A 429 caused by a PodDisruptionBudget does not indicate overload and is never retried.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class RetryPolicy:
-    """Bounds of repetition.
+    """Limits and delays for retries.
 
     Attributes:
-        attempts: how often a request is sent at most.
-        total: seconds after which no further attempt begins.
-        base: seconds before the second attempt when the server names no time; doubles each time.
-        cap: longest such wait.
+        attempts: The maximum number of attempts.
+        total: Seconds after which no further attempt starts.
+        base: Seconds before the first retry if the server sends no Retry-After. It doubles for each retry.
+        cap: The maximum of that delay, before jitter.
     """
 
     attempts: int = 5
@@ -45,15 +45,15 @@ class RetryPolicy:
     cap: float = 5.0
 
     def delay(self, error: ApiError, attempt: int, *, repeatable: bool, rng: random.Random) -> float | None:
-        """Seconds to wait before the next attempt, or None to give up with `error`.
+        """Return the seconds to wait before the next attempt, or None to give up.
 
         Args:
-            error: what the last attempt got.
-            attempt: how many attempts were made, from 1.
-            repeatable: sending it twice has the effect of sending it once.
-            rng: source of jitter.
+            error: The error of the last attempt.
+            attempt: The number of attempts so far.
+            repeatable: Whether the request is idempotent.
+            rng: The source of jitter.
         """
-        if attempt >= self.attempts or not _may_repeat(error, repeatable=repeatable):
+        if attempt >= self.attempts or not _is_retriable(error, repeatable=repeatable):
             return None
         if error.retry_after is not None:
             return error.retry_after
@@ -64,7 +64,7 @@ class RetryPolicy:
 NO_RETRY = RetryPolicy(attempts=1)
 
 
-def _may_repeat(error: ApiError, *, repeatable: bool) -> bool:
+def _is_retriable(error: ApiError, *, repeatable: bool) -> bool:
     if isinstance(error, TooManyRequestsError):
         return not error.disruption_budget
     if isinstance(error, UnavailableError) and error.retry_after is not None:

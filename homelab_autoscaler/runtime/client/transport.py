@@ -18,8 +18,8 @@ from urllib3 import exceptions
 from homelab_autoscaler.runtime.errors import StallError, TransportError
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.clock import Clock
-    from homelab_autoscaler.runtime.config import ClientConfig
 
 DEFAULT_POOL_SIZE: Final = 64
 DEFAULT_TIMEOUT: Final = 15.0

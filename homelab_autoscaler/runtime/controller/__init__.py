@@ -1,7 +1,10 @@
-"""Controllers: the contract (`Controller`), the engine behind it, and the read-your-writes gate."""
+"""Controllers, which map watch events to reconcile requests and process them with worker threads.
 
+Start with `builder`, which defines a controller, and `reconcile`, which has the interface for reconcilers.
+"""
+
+from homelab_autoscaler.runtime.controller.consistency import ConsistencyGate, record_writes
 from homelab_autoscaler.runtime.controller.controller import Controller
-from homelab_autoscaler.runtime.controller.engine import CacheSyncError, Engine
-from homelab_autoscaler.runtime.controller.gate import ConsistencyGate, record_writes
+from homelab_autoscaler.runtime.controller.runner import CacheSyncError, ControllerRunner
 
-__all__ = ["CacheSyncError", "ConsistencyGate", "Controller", "Engine", "record_writes"]
+__all__ = ["CacheSyncError", "ConsistencyGate", "Controller", "ControllerRunner", "record_writes"]

@@ -1,23 +1,23 @@
-"""The contract of a controller."""
+"""The public interface of a controller."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.runtime.reconcile import Request
+    from homelab_autoscaler.runtime.controller.reconcile import Request
     from homelab_autoscaler.runtime.stop import StopSignal
 
 
 class Controller(Protocol):
-    """Wakes a reconciler for the right objects, one pass per object at a time, with back-off when it fails."""
+    """Calls a reconciler for changed objects, never concurrently for one object, and retries with backoff."""
 
     name: str
 
     def enqueue(self, request: Request, *, priority: int = 0) -> None:
-        """Ask for a pass, from any thread: for timers, webhooks and other sources outside the API."""
+        """Enqueue a request from any thread. Use it for triggers outside the API, such as timers."""
         ...
 
     def run(self, stop: StopSignal) -> None:
-        """Work until stopped. Called by the manager."""
+        """Process requests until `stop` is set. The manager calls this."""
         ...

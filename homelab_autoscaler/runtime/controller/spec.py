@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.runtime.handler import EventMapper
-    from homelab_autoscaler.runtime.predicate import Predicate
+    from homelab_autoscaler.runtime.controller.handler import EventMapper
+    from homelab_autoscaler.runtime.controller.predicate import Predicate
+    from homelab_autoscaler.runtime.controller.reconcile import Request
     from homelab_autoscaler.runtime.queue import ExponentialLimiter
-    from homelab_autoscaler.runtime.reconcile import Request
 
 DEFAULT_RESYNC = 10 * 3600.0
-"""Seconds."""
+"""The default resync period in seconds, as in controller-runtime."""
 
 
 @dataclass(frozen=True, slots=True)
-class Watch:
+class WatchSpec:
     """One watched kind and how its events become requests. `ControllerBuilder.watches` describes the fields."""
 
     kind: type[KubeObject]
@@ -37,7 +37,7 @@ class ControllerSpec:
 
     name: str
     kind: type[KubeObject] | None = None
-    watches: list[Watch] = field(default_factory=list)
+    watches: list[WatchSpec] = field(default_factory=list)
     workers: int = 1
     reconcile_timeout: float | None = 60.0
     rate_limiter: ExponentialLimiter[Request] | None = None

@@ -1,4 +1,4 @@
-"""Health checks."""
+"""Liveness and readiness checks."""
 
 from homelab_autoscaler.runtime.health.checks import Check, CheckReport, HealthChecks
 

@@ -1,4 +1,4 @@
-"""Health checks: named questions with yes or a reason why not."""
+"""Named checks for the `/healthz` and `/readyz` endpoints."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from dataclasses import dataclass
 import structlog
 
 Check = Callable[[], None]
-"""Returns if all is well, raises with the reason otherwise. Must be quick."""
+"""A fast function that returns if the check passes and raises if it fails."""
 _log = structlog.get_logger("homelab_autoscaler.runtime.health")
 
 
 @dataclass(frozen=True, slots=True)
 class CheckReport:
-    """Outcome of an endpoint: HTTP status and the text body."""
+    """The HTTP status and the body of a health endpoint's response."""
 
     status: int
     body: str
 
 
 class HealthChecks:
-    """The checks of `/healthz` (is the process sane?) and `/readyz` (can it serve?).
+    """The liveness and readiness checks of a manager.
 
-    Checks are added before the start. Readiness must not depend on being the leader: a standby is ready.
+    Add checks before the manager starts. Readiness must not depend on leadership, because a standby is also ready.
     """
 
     def __init__(self) -> None:
@@ -39,13 +39,13 @@ class HealthChecks:
         self._add("readyz", name, check)
 
     def freeze(self) -> None:
-        """No checks can be added from now on."""
+        """Reject any further checks."""
         self._frozen = True
 
     def handle(self, path: str, query: Mapping[str, list[str]]) -> CheckReport | None:
-        """Answer `/healthz`, `/readyz` or one check below them; None for another path.
+        """Handle `/healthz`, `/readyz` or the path of a single check. Return None for any other path.
 
-        `?verbose` lists the checks, `?exclude=<name>` leaves some out. Reasons go to the log, never into the body.
+        `?verbose` lists the checks, and `?exclude=<name>` skips one. Failure reasons are logged but never returned.
         """
         endpoint, _, name = path.strip("/").partition("/")
         checks = self._checks.get(endpoint)
@@ -56,7 +56,7 @@ class HealthChecks:
             check = checks.get(name)
             if check is None:
                 return CheckReport(404, f'no check is named "{name}"\n')
-            ok = self._ask(endpoint, name, check)
+            ok = self._run_check(endpoint, name, check)
             return CheckReport(200 if ok else 500, "ok\n" if ok else "failed\n")
         excluded = {entry for value in query.get("exclude", []) for entry in value.split(",") if entry}
         lines: list[str] = []
@@ -64,7 +64,7 @@ class HealthChecks:
         for check_name, check in sorted(checks.items()):
             if check_name in excluded:
                 lines.append(f"[+]{check_name} excluded: ok")
-            elif self._ask(endpoint, check_name, check):
+            elif self._run_check(endpoint, check_name, check):
                 lines.append(f"[+]{check_name} ok")
             else:
                 failed = True
@@ -87,14 +87,14 @@ class HealthChecks:
         self._checks[endpoint][name] = check
 
     @staticmethod
-    def _ask(endpoint: str, name: str, check: Check) -> bool:
+    def _run_check(endpoint: str, name: str, check: Check) -> bool:
         try:
             check()
-        except Exception as error:  # noqa: BLE001 - any failure of a check is its answer
+        except Exception as error:  # noqa: BLE001 - any exception means that the check failed
             _log.info("health check failed", endpoint=endpoint, check=name, reason=str(error))
             return False
         return True
 
 
 def _ping() -> None:
-    """Always well: the process answers."""
+    """Always pass."""

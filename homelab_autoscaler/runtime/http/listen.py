@@ -1,14 +1,12 @@
-"""Listening: on IPv6 and IPv4 at once where a machine has both, on what there is where it has one.
+"""Dual-stack listening sockets, with a fallback for hosts that have only one IP family.
 
-| address | listens on |
-|---|---|
-| `:8080`, `[::]:8080` | every address of both families; where there is no IPv6, every one of IPv4 |
-| `0.0.0.0:8080` | every address of IPv4 |
-| `localhost:8080` | 127.0.0.1 and ::1, or the one that there is |
-| `[fd00::7]:8080`, `192.0.2.7:8080`, a name | that address alone |
+- `:8080` or `[::]:8080` listens on all IPv4 and IPv6 addresses, or only on IPv4 if IPv6 is unavailable.
+- `0.0.0.0:8080` listens on all IPv4 addresses.
+- `localhost:8080` listens on 127.0.0.1 and ::1, or on whichever exists.
+- Any other IP address or host name listens only on that address.
 
-"No IPv6" is decided by trying, not by asking: a kernel without it refuses the socket, one that has it switched off
-refuses the address, and some refuse to serve both families with one socket.
+IPv6 support is detected by trying it, because it can fail in three places: creating the socket, enabling dual-stack
+mode, or binding the address.
 """
 
 from __future__ import annotations
@@ -19,66 +17,68 @@ from contextlib import suppress
 
 WILDCARDS = frozenset({"", "::"})
 BOTH_LOOPBACKS = "localhost"
-_TRIES = 16
-_NO_SUCH_FAMILY = frozenset({errno.EAFNOSUPPORT, errno.EPROTONOSUPPORT, errno.ENOPROTOOPT, errno.EADDRNOTAVAIL})
+_MAX_ATTEMPTS = 16
+_FAMILY_UNAVAILABLE = frozenset({errno.EAFNOSUPPORT, errno.EPROTONOSUPPORT, errno.ENOPROTOOPT, errno.EADDRNOTAVAIL})
 
 
 def parse_address(address: str) -> tuple[str, int]:
-    """`host:port` or `:port` (all addresses); port 0 takes a free one. IPv6 hosts stand in brackets.
+    """Split `host:port` or `:port` into host and port. An IPv6 host must be in brackets.
+
+    An empty host means all addresses, and port 0 means any free port.
 
     Raises:
-        ValueError: naming the text.
+        ValueError: The address is invalid.
     """
     host, separator, port = address.rpartition(":")
     name = host[1:-1] if host.startswith("[") and host.endswith("]") else host
-    number = port.isascii() and port.isdigit() and int(port) <= 65535
-    if not separator or not number or "[" in name or "]" in name or (name != host) != (":" in name):
+    is_valid_port = port.isascii() and port.isdigit() and int(port) <= 65535
+    if not separator or not is_valid_port or "[" in name or "]" in name or (name != host) != (":" in name):
         raise ValueError(f'"{address}" is no address: write host:port or :port, like 127.0.0.1:8080 or [::1]:8080')
     return name, int(port)
 
 
-def shown(host: str, port: int) -> str:
-    """`host:port` as it stands in a URL: an IPv6 address in brackets."""
+def format_address(host: str, port: int) -> str:
+    """Return `host:port` as used in a URL, with an IPv6 host in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def listen(host: str, port: int, backlog: int = 128) -> list[socket.socket]:
-    """Sockets that listen where the table above says, all on one port.
+    """Return listening sockets for `host`, all on the same port. The module docstring lists the cases.
 
     Raises:
-        OSError: the address is in use, or not this machine's.
+        OSError: The address is in use or does not belong to this host.
     """
     if host in WILDCARDS:
-        return [_everywhere(port, backlog)]
+        return [_listen_on_all_addresses(port, backlog)]
     if host == BOTH_LOOPBACKS:
-        return _loopbacks(port, backlog)
+        return _listen_on_loopback(port, backlog)
     family, resolved = _resolve(host, port)
     return [_listener(family, resolved, backlog)]
 
 
-def _everywhere(port: int, backlog: int) -> socket.socket:
+def _listen_on_all_addresses(port: int, backlog: int) -> socket.socket:
     try:
-        return _both(port, backlog)
+        return _listen_dual_stack(port, backlog)
     except OSError as error:
-        if error.errno not in _NO_SUCH_FAMILY:
+        if error.errno not in _FAMILY_UNAVAILABLE:
             raise
     return _listener(socket.AF_INET, ("0.0.0.0", port), backlog)  # noqa: S104 - the caller asked for every address
 
 
-def _both(port: int, backlog: int) -> socket.socket:
+def _listen_dual_stack(port: int, backlog: int) -> socket.socket:
     return _listener(socket.AF_INET6, ("::", port), backlog, only_ipv6=False)
 
 
-def _loopbacks(port: int, backlog: int) -> list[socket.socket]:
-    """Both loopback addresses; a free port of the one may be taken at the other, then another is tried."""
-    for tries_left in reversed(range(_TRIES)):
-        opened = [*_if_there(socket.AF_INET, "127.0.0.1", port, backlog)]
-        taken = opened[0].getsockname()[1] if opened else port
+def _listen_on_loopback(port: int, backlog: int) -> list[socket.socket]:
+    """Listen on both loopback addresses. With port 0, retry if the port chosen for IPv4 is in use on IPv6."""
+    for tries_left in reversed(range(_MAX_ATTEMPTS)):
+        opened = [*_listen_if_available(socket.AF_INET, "127.0.0.1", port, backlog)]
+        chosen_port = opened[0].getsockname()[1] if opened else port
         try:
-            opened += _if_there(socket.AF_INET6, "::1", taken, backlog)
+            opened += _listen_if_available(socket.AF_INET6, "::1", chosen_port, backlog)
         except OSError:
-            for one in opened:
-                one.close()
+            for listener in opened:
+                listener.close()
             if port or not tries_left:
                 raise
             continue
@@ -88,19 +88,19 @@ def _loopbacks(port: int, backlog: int) -> list[socket.socket]:
     raise AssertionError("unreachable")
 
 
-def _if_there(family: socket.AddressFamily, host: str, port: int, backlog: int) -> list[socket.socket]:
+def _listen_if_available(family: socket.AddressFamily, host: str, port: int, backlog: int) -> list[socket.socket]:
     try:
         return [_listener(family, (host, port), backlog)]
     except OSError as error:
-        if error.errno not in _NO_SUCH_FAMILY:
+        if error.errno not in _FAMILY_UNAVAILABLE:
             raise
     return []
 
 
 def _resolve(host: str, port: int) -> tuple[socket.AddressFamily, tuple[object, ...]]:
-    found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
-    # Of a name with addresses of both families the IPv4 one is taken: that is what such flags meant before.
-    family, *_, address = min(found, key=lambda entry: entry[0] != socket.AF_INET)
+    candidates = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+    # Prefer IPv4 if the name resolves to both families.
+    family, *_, address = min(candidates, key=lambda entry: entry[0] != socket.AF_INET)
     return family, address
 
 
@@ -111,7 +111,7 @@ def _listener(
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family == socket.AF_INET6:
-            # Said in both cases: what holds otherwise is a setting of the machine (net.ipv6.bindv6only).
+            # Always set this option, because its default depends on the sysctl net.ipv6.bindv6only.
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, int(only_ipv6))
         listener.bind(address)
         listener.listen(backlog)

@@ -1,4 +1,4 @@
-"""Key pairs for the ssl module, which reads them from files alone."""
+"""Loads an in-memory key pair into an SSL context. The `ssl` module reads key pairs only from files."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ if TYPE_CHECKING:
 
 
 def load_pair(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
-    """Give the context a certificate (with its chain) and its key, both PEM; the files exist for a moment.
+    """Load a PEM certificate chain and key into `context` through temporary files.
 
     Raises:
-        ValueError, OSError: the pair cannot be used.
+        ValueError: The certificate or the key is empty.
+        OSError: The pair is invalid, or the files could not be written.
     """
     if not certificate or not key:
         raise ValueError("the certificate or the key is empty")

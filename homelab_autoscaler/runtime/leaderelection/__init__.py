@@ -1,4 +1,4 @@
-"""Leader election on Leases."""
+"""Leader election with a Lease. Start with `LeaderElector`."""
 
 from homelab_autoscaler.runtime.leaderelection.elector import LeaderElector
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost, always_leading

@@ -1,7 +1,7 @@
-"""Leader election on a Lease, as client-go does it, so that both can compete for one lease.
+"""Leader election with a Lease, compatible with client-go.
 
-Time is measured here, by the monotonic clock, from the moment at which a change of the lease was *observed*: clocks of
-different machines are never compared. A faster or slower clock still shortens or stretches the margins.
+A Lease expires when it has not changed for its duration, measured on the local monotonic clock. The clocks of different
+machines are never compared, so only a difference in clock rate affects the safety margins.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import structlog
 from homelab_api.core import Lease, LeaseSpec
 from homelab_api.meta import JsonObject, ObjectMeta, format_micro_time
 from homelab_autoscaler.runtime.cache import is_older
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
     ApiError,
@@ -24,7 +25,6 @@ from homelab_autoscaler.runtime.errors import (
 )
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost
 from homelab_autoscaler.runtime.leaderelection.options import JITTER, LeaderElectionOptions
-from homelab_autoscaler.runtime.patch import MergePatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,20 +37,18 @@ _log = structlog.get_logger("homelab_autoscaler.runtime.election")
 
 
 class LeaderElector:
-    """Competes for one Lease.
+    """Acquires, renews and releases one Lease. Needs the get, create and patch permissions for it.
 
-    Needs the rights get, create and patch on that Lease.
-
-    **Election is not fencing.** At most one process *believes* that it leads as long as clocks run at about one
-    speed, but a request that an old leader sent can arrive after a new one began. See Leadership.
+    Leader election does not provide fencing. A request from the old leader can arrive after a new leader has
+    started. See `Leadership`.
 
     Args:
-        client: of its own (connections, limiter, no retries), so that load cannot starve the renewals.
-        clock: time.
-        options: which lease, and numbers.
-        namespace: of the lease.
-        on_slow_path: told when a renewal needed a read first.
-        rng: jitter.
+        client: A dedicated client without retries, so that other requests cannot delay renewals.
+        clock: The source of time.
+        options: The name of the Lease and the timing.
+        namespace: The namespace of the Lease.
+        on_slow_path: Called when a renewal has to read the Lease first.
+        rng: The source of jitter.
     """
 
     def __init__(
@@ -69,49 +67,48 @@ class LeaderElector:
         self._options = options
         self._namespace = namespace
         self._on_slow_path = on_slow_path
-        self._rng = rng or random.Random()  # noqa: S311 - jitter needs no secrecy
+        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._observed: Lease | None = None
         self._observed_at = 0.0
-        self._failed = ""
+        self._last_error = ""
 
     def acquire(self, stop: StopSignal) -> bool:
-        """Try until this process leads; False when stopped before.
+        """Try to acquire the Lease until it succeeds. Return False if `stop` is set first.
 
         Raises:
-            LeadershipLost: the API server went back in time; this process must not lead any more.
+            LeadershipLost: The Lease's resourceVersion decreased, so etcd was restored and the process must exit.
         """
         log = _log.bind(lease=f"{self._namespace}/{self._options.name}", identity=self._options.identity)
-        log.info("waiting to lead")
+        log.info("waiting for leadership")
         while not stop.is_set():
-            if self._try():
-                log.info("leading", transitions=self.leadership.transitions)
+            if self._try_acquire_or_renew():
+                log.info("acquired leadership", transitions=self.leadership.transitions)
                 return True
             if self._clock.sleep(self._options.retry_period * (1 + JITTER * self._rng.random()), stop):
                 break
         return False
 
     def hold(self, stop: StopSignal) -> None:
-        """Renew until stopped.
+        """Renew the Lease until `stop` is set.
 
         Raises:
-            LeadershipLost: no renewal succeeded within the renew deadline, another process holds the lease, or the
-                API server went back in time.
+            LeadershipLost: The renew deadline passed, another process holds the Lease, or etcd was restored.
         """
         while not self._clock.sleep(self._options.retry_period, stop):
-            renewed = self._try()
-            if not renewed and (self._taken_by_other() or not self.leadership.is_leader()):
+            renewed = self._try_acquire_or_renew()
+            if not renewed and (self._is_held_by_other() or not self.leadership.is_leader()):
                 self.leadership.resign()
                 holder = self._holder() or "nobody known"
-                why = f": {self._failed}" if self._failed and not self._taken_by_other() else ""
+                cause = f": {self._last_error}" if self._last_error and not self._is_held_by_other() else ""
                 raise LeadershipLost(
                     f"lost the lease {self._namespace}/{self._options.name}: not renewed within "
-                    f"{self._options.renew_deadline:g} s (holder: {holder}){why}"
+                    f"{self._options.renew_deadline:g} s (holder: {holder}){cause}"
                 )
 
     def release(self) -> bool:
-        """Give the lease back, after all guarded work has stopped; True if it is free now.
+        """Release the Lease and return whether it is now free. Call this after all work has stopped.
 
-        Repeats on conflict until the renew deadline; then others have to wait for it to run out.
+        Failures are retried until the renew deadline. After that, other replicas must wait for the Lease to expire.
         """
         if not self.leadership.is_leader():
             return False
@@ -138,29 +135,27 @@ class LeaderElector:
             except NotFoundError:
                 return True
             except ApiError as error:
-                _log.warning("lease not released", error=str(error))
-                if isinstance(error, ForbiddenError | UnauthorizedError):  # An uninstall takes the rights first.
+                _log.warning("failed to release the lease", error=str(error))
+                if isinstance(error, ForbiddenError | UnauthorizedError):  # An uninstall removes the RBAC rules first.
                     break
                 self._clock.sleep(min(1.0, self._options.retry_period))
                 continue
             return True
         return False
 
-    # --- one try ------------------------------------------------------------------------------------------
-
-    def _try(self) -> bool:
+    def _try_acquire_or_renew(self) -> bool:
         started = self._clock.monotonic()
         try:
-            won = self._try_fast(started) or self._try_slow(started)
+            succeeded = self._try_fast_path(started) or self._try_slow_path(started)
         except ApiError as error:
-            self._failed = str(error)
-            _log.warning("election request failed", error=self._failed)
+            self._last_error = str(error)
+            _log.warning("election request failed", error=self._last_error)
             return False
-        self._failed = ""
-        return won
+        self._last_error = ""
+        return succeeded
 
-    def _try_fast(self, started: float) -> bool:
-        """Renew from memory, without reading first."""
+    def _try_fast_path(self, started: float) -> bool:
+        """Renew the last observed Lease without reading it first."""
         lease = self._observed
         if lease is None or not self.leadership.is_leader() or lease.spec.holder_identity != self._options.identity:
             return False
@@ -168,10 +163,10 @@ class LeaderElector:
             renewed = self._patch(lease, {"renewTime": format_micro_time(self._clock.now())})
         except (ConflictError, NotFoundError):
             return False
-        self._won(renewed, started)
+        self._record_renewal(renewed, started)
         return True
 
-    def _try_slow(self, started: float) -> bool:
+    def _try_slow_path(self, started: float) -> bool:
         if self.leadership.is_leader() and self._on_slow_path is not None:
             self._on_slow_path()
         try:
@@ -179,8 +174,8 @@ class LeaderElector:
         except NotFoundError:
             return self._create(started)
         self._observe(lease)
-        mine = lease.spec.holder_identity == self._options.identity
-        if lease.spec.holder_identity and not mine and not self._expired(lease):
+        is_holder = lease.spec.holder_identity == self._options.identity
+        if lease.spec.holder_identity and not is_holder and not self._is_expired(lease):
             return False
         now = self._clock.now()
         spec: JsonObject = {
@@ -188,15 +183,15 @@ class LeaderElector:
             "leaseDurationSeconds": max(1, round(self._options.lease_duration)),
             "renewTime": format_micro_time(now),
         }
-        if not mine:
+        if not is_holder:
             spec["acquireTime"] = format_micro_time(now)
             spec["leaseTransitions"] = (lease.spec.lease_transitions or 0) + 1
             self.leadership.vacant_since = lease.spec.renew_time
         try:
-            taken = self._patch(lease, spec)
+            acquired = self._patch(lease, spec)
         except (ConflictError, NotFoundError):
             return False
-        self._won(taken, started)
+        self._record_renewal(acquired, started)
         return True
 
     def _create(self, started: float) -> bool:
@@ -215,23 +210,23 @@ class LeaderElector:
             created = self._client.create(lease)
         except AlreadyExistsError:
             return False
-        self._won(created, started)
+        self._record_renewal(created, started)
         return True
 
     def _patch(self, lease: Lease, spec: JsonObject) -> Lease:
         body = {"metadata": {"resourceVersion": lease.metadata.resource_version}, "spec": spec}
         return self._client.patch(Lease, self._options.name, self._namespace, MergePatch(body))
 
-    def _won(self, lease: Lease, started: float) -> None:
+    def _record_renewal(self, lease: Lease, started: float) -> None:
         self._observe(lease)
-        # The request's begin, not its end: the server may have taken it at once and answered late.
+        # Count from the start of the request, because the server may have committed it long before it responded.
         self.leadership.renewed(started, lease.spec.lease_transitions or 0, lease.uid)
 
     def _observe(self, lease: Lease) -> None:
         version = lease.metadata.resource_version
         if self._observed is not None and is_older(version, known := self._observed.metadata.resource_version):
-            # A watch from a version that the server has yet to reach may stay silent, without an error. The lease is
-            # the one object that every replica reads past its caches all the time.
+            # This detects a restore from a backup. A watch from a future version can stay silent without an error, but
+            # every replica regularly reads the Lease without a cache.
             self.leadership.resign()
             raise LeadershipLost(
                 f"the lease {self._namespace}/{self._options.name} went back from version {known} to {version}: the "
@@ -241,13 +236,13 @@ class LeaderElector:
             self._observed_at = self._clock.monotonic()
         self._observed = lease
 
-    def _expired(self, lease: Lease) -> bool:
+    def _is_expired(self, lease: Lease) -> bool:
         duration = float(lease.spec.lease_duration_seconds or self._options.lease_duration)
         return self._clock.monotonic() - self._observed_at >= duration
 
     def _holder(self) -> str | None:
         return None if self._observed is None else self._observed.spec.holder_identity
 
-    def _taken_by_other(self) -> bool:
+    def _is_held_by_other(self) -> bool:
         holder = self._holder()
         return bool(holder) and holder != self._options.identity

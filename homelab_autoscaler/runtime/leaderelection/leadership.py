@@ -1,4 +1,4 @@
-"""Leadership: whether this process leads, for everyone who must know."""
+"""The leadership state of this process."""
 
 from __future__ import annotations
 
@@ -11,25 +11,23 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
 
 
-class LeadershipLost(Exception):  # noqa: N818 - named for what happened
-    """The lease could not be kept. The process must end at once: someone else may lead already."""
+class LeadershipLost(Exception):  # noqa: N818 - named like an event
+    """This process lost the Lease. It must exit immediately, because another replica may already be the leader."""
 
 
 class Leadership:
-    """The state of an election in this process.
+    """Reports whether this process is the leader.
 
-    `is_leader` is a matter of the local monotonic clock: it turns False by itself when the last renewal is too old,
-    even if the whole process was frozen meanwhile and no thread has noticed yet.
+    `is_leader` uses the local monotonic clock. It becomes False as soon as the last renewal is too old, even if the
+    process was paused and the election thread has not noticed yet.
 
-    This does not fence: between a check and the server's receipt of a write another process may have begun to lead.
-    What must not happen twice needs a fence of its own: deterministic names, preconditions, or a lock that carries
-    `identity` and `transitions`, which grows with every change of the leader of one Lease, and names that Lease
-    (`lease_uid`): numbers of two Leases, also of one that was deleted and made anew, cannot be compared.
+    This is not fencing, because another process can become leader between a check and a write. An action that must
+    not happen twice needs deterministic names, preconditions, or a lock with a fencing token. `transitions` is such a
+    token, but it is comparable only for the same `lease_uid`, because a re-created Lease may count differently.
 
     Attributes:
-        since: when this process began to lead; until then, when it was started.
-        vacant_since: when the leader before it last renewed the lease, by that one's clock; None if there was none.
-            Both are for reports, and no election goes by them.
+        since: When this process became leader, or before that, when it started. Only for reporting.
+        vacant_since: The previous leader's last renewTime, or None if there was none. Only for reporting.
     """
 
     def __init__(self, clock: Clock, identity: str, renew_deadline: float | None) -> None:
@@ -39,61 +37,61 @@ class Leadership:
         self._clock = clock
         self._renew_deadline = renew_deadline
         self._lock = threading.Lock()
-        self._renewed: float | None = None
+        self._renewed_at: float | None = None
         self._transitions = 0
         self._lease_uid = ""
         self._resigned = False
 
     @property
     def transitions(self) -> int:
-        """leaseTransitions of the lease when it was acquired; 0 before, and without an election."""
+        """The Lease's leaseTransitions at acquisition. 0 before that and without leader election."""
         return self._transitions
 
     @property
     def lease_uid(self) -> str:
-        """uid of the Lease under which this process leads; "" before, and without an election."""
+        """The UID of the acquired Lease. Empty before that and without leader election."""
         return self._lease_uid
 
     def is_leader(self) -> bool:
-        """Whether this process leads now."""
+        """Return whether this process is the leader now."""
         with self._lock:
-            return self._renewed is not None and not self._resigned and not self._too_old()
+            return self._renewed_at is not None and not self._resigned and not self._is_renewal_overdue()
 
     def check(self) -> None:
-        """Refuse to go on for a process that led and does not any more; one that never led may go on.
+        """Raise if this process was the leader and no longer is. A process that was never the leader passes.
 
         Raises:
-            LeadershipLost: the lead was lost.
+            LeadershipLost: Leadership was lost or released.
         """
         with self._lock:
-            if self._renewed is not None and (self._resigned or self._too_old()):
+            if self._renewed_at is not None and (self._resigned or self._is_renewal_overdue()):
                 raise LeadershipLost("this process led and has lost the lease: it writes nothing more")
 
     def since_renewal(self) -> float | None:
-        """Seconds since the last successful renewal, None if this process never led."""
+        """Return the seconds since the last renewal, or None if this process was never the leader."""
         with self._lock:
-            return None if self._renewed is None else self._clock.monotonic() - self._renewed
+            return None if self._renewed_at is None else self._clock.monotonic() - self._renewed_at
 
     def renewed(self, at: float, transitions: int, lease_uid: str = "") -> None:
-        """The lease was acquired or renewed by a request that began at this monotonic time."""
+        """Record an acquisition or renewal. `at` is the monotonic time at which its request started."""
         with self._lock:
-            self._renewed = at
+            self._renewed_at = at
             self._transitions = transitions
             self._lease_uid = lease_uid
 
     def resign(self) -> None:
-        """The lead has ended: released or lost."""
+        """Record that leadership was released or lost."""
         with self._lock:
             self._resigned = True
 
-    def _too_old(self) -> bool:
-        if self._renew_deadline is None or self._renewed is None:
+    def _is_renewal_overdue(self) -> bool:
+        if self._renew_deadline is None or self._renewed_at is None:
             return False
-        return self._clock.monotonic() - self._renewed >= self._renew_deadline
+        return self._clock.monotonic() - self._renewed_at >= self._renew_deadline
 
 
 def always_leading(clock: Clock, identity: str) -> Leadership:
-    """The leadership of a process without an election."""
+    """Return a `Leadership` that is always the leader, for a process without leader election."""
     leadership = Leadership(clock, identity, None)
     leadership.renewed(clock.monotonic(), 0)
     return leadership

@@ -1,4 +1,4 @@
-"""Numbers and names of an election."""
+"""The options of leader election."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ JITTER = 1.2
 
 
 def new_identity() -> str:
-    """`<hostname>_<random uuid>`: two processes never share one, not even on one host."""
+    """Return a unique identity of the form `<hostname>_<uuid>`."""
     return f"{socket.gethostname()}_{uuid.uuid4()}"
 
 
 @dataclass(frozen=True, slots=True)
 class LeaderElectionOptions:
-    """Which Lease decides, and how patiently. Times in seconds.
+    """The Lease and the timing of leader election. Durations are in seconds.
 
     Attributes:
-        name: of the Lease.
-        namespace: of the Lease; None takes the client configuration's.
-        lease_duration: how long others wait after the last change they saw before they take over.
-        renew_deadline: how long a leader tries to renew before it gives up.
-        retry_period: between two tries.
-        identity: of this process.
+        name: The name of the Lease.
+        namespace: The namespace of the Lease. Defaults to the namespace of the client configuration.
+        lease_duration: How long other replicas wait after the last observed change before they take over.
+        renew_deadline: How long the leader tries to renew the Lease before it gives up leadership.
+        retry_period: The interval between attempts.
+        identity: The holder identity of this process.
 
     Raises:
-        ValueError: lease_duration > renew_deadline > retry_period x 1.2 does not hold.
+        ValueError: `lease_duration > renew_deadline > 1.2 * retry_period` is not true.
     """
 
     name: str

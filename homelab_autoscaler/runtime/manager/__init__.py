@@ -1,9 +1,9 @@
-"""The manager: everything that one process runs, in order."""
+"""The manager, which starts and stops all components of an operator process."""
 
-from homelab_autoscaler.runtime.manager.group import GroupStopped
 from homelab_autoscaler.runtime.manager.manager import GracePeriodExceeded, Manager
 from homelab_autoscaler.runtime.manager.options import ManagerOptions, Runnable
 from homelab_autoscaler.runtime.manager.process import exit_now, run_process, stop_on_signals
+from homelab_autoscaler.runtime.manager.runnable_group import GroupStopped
 
 __all__ = [
     "GracePeriodExceeded",

@@ -1,4 +1,4 @@
-"""Manager: starts and stops everything in the right order."""
+"""The manager, which starts and stops all components in the right order."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import structlog
 
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import NO_RETRY, Client, Transport
-from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, Engine, record_writes
+from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, ControllerRunner, record_writes
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.leaderelection import (
     LeaderElector,
@@ -18,7 +18,7 @@ from homelab_autoscaler.runtime.leaderelection import (
     always_leading,
     new_identity,
 )
-from homelab_autoscaler.runtime.manager.group import RunnableGroup
+from homelab_autoscaler.runtime.manager.runnable_group import RunnableGroup
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreSink, EventRecorder
 from homelab_autoscaler.runtime.server_clock import ServerClock
@@ -26,36 +26,37 @@ from homelab_autoscaler.runtime.server_clock import ServerClock
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.controller import Controller
+    from homelab_autoscaler.runtime.controller.reconcile import Reconciler
     from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.runtime.http.server import HttpServer
     from homelab_autoscaler.runtime.manager.options import ManagerOptions, Runnable
-    from homelab_autoscaler.runtime.reconcile import Reconciler
     from homelab_autoscaler.runtime.stop import StopSignal
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.manager")
 _ELECTION_TOLERANCE = 5.0
 
 
-class GracePeriodExceeded(Exception):  # noqa: N818 - says what happened
-    """Something did not stop in time; the text names it and the period."""
+class GracePeriodExceeded(Exception):  # noqa: N818 - named like an event
+    """A runnable did not stop within the grace period. The message names it."""
 
 
 class Manager:
-    """Everything that one process runs: client, cache, controllers, election, probes, metrics, events.
+    """Owns the client, cache, controllers, leader election, probes, metrics and event recorder of a process.
 
-    Start: servers for probes and metrics, webhooks, caches (until synced), runnables that need no lead, sources of
-    controllers (their queues fill), election, and what needs the lead. Stop, within `graceful_timeout`: what needs no
-    lead, what needs it (workers finish the pass they are in), caches, webhooks, servers; then the lease is released,
-    and the recorder writes what it still has. Losing the lease skips all of that.
+    Startup order: probe and metrics servers, webhooks, caches (until synced), runnables that need no leadership,
+    controller event sources, leader election, and runnables that need leadership.
+
+    Shutdown order, within `graceful_timeout`: runnables that need no leadership, those that need it, caches, webhooks
+    and servers. Then the Lease is released and queued events are written. Losing the Lease skips the shutdown.
 
     Attributes:
-        client: uncached requests; its writes are refused once the lead was lost.
-        cache: informers; register before `run`.
-        recorder: events about objects.
-        clock: of everything.
-        leadership: whether this process leads.
-        metrics: of everything.
-        checks: of the probes; add before `run`.
+        client: The uncached client. It rejects writes after leadership is lost.
+        cache: The informers. Register them before `run`.
+        recorder: Records Kubernetes Events.
+        clock: The clock of all components.
+        leadership: Whether this process is the leader.
+        metrics: The Prometheus metrics.
+        checks: The liveness and readiness checks. Add them before `run`.
     """
 
     def __init__(self, options: ManagerOptions) -> None:
@@ -64,7 +65,7 @@ class Manager:
         self.metrics = Metrics()
         self.checks = HealthChecks()
         if isinstance(self.clock, ServerClock):
-            self.clock.on_step(_tell_step)
+            self.clock.on_step(_log_clock_step)
         observer = self.metrics.observe_request(options.config.host)
         agent = options.name
         transport = Transport(
@@ -73,7 +74,7 @@ class Manager:
             pool_size=options.pool_size,
             user_agent=agent,
             observer=observer,
-            on_date=self.clock.heard if isinstance(self.clock, ServerClock) else None,
+            on_date=self.clock.observe_date if isinstance(self.clock, ServerClock) else None,
         )
         self._elector = self._make_elector()
         self.leadership: Leadership = (
@@ -89,10 +90,10 @@ class Manager:
         )
         record_writes(self.client)
         # The cache has its own connections, because each watch occupies one for minutes.
-        watching = Transport(
+        watch_transport = Transport(
             options.config, self.clock, pool_size=options.pool_size, user_agent=agent, observer=observer
         )
-        self.cache = Cache(watching, self.clock, options=options.reflector)
+        self.cache = Cache(watch_transport, self.clock, options=options.reflector)
         self.cache.on_failure(self.metrics.observe_watch)
         self.metrics.watch_cache(self.cache)
         events_client = Client(
@@ -108,32 +109,30 @@ class Manager:
         )
         self._clients = [self.client, events_client]
         for client in self._clients:
-            client.on_answer(self.metrics.observe_answer)
-        self._transports = [watching]
+            client.on_answer(self.metrics.observe_response)
+        self._transports = [watch_transport]
         self._lock = threading.Condition()
         self._failure: Exception | None = None
         self._lost: LeadershipLost | None = None
         self._ran = False
         self._stopping = False
-        self._controllers: dict[str, Engine] = {}
+        self._controllers: dict[str, ControllerRunner] = {}
         self._servers = self._group("server")
         self._webhooks = self._group("webhook")
         self._caches = self._group("cache")
-        self._others = self._group("runnable")
+        self._non_leaders = self._group("runnable")
         self._leaders = self._group("leader")
         self._recorders = self._group("recorder")
         self._elections = self._group("election")
-        self._default_checks()
-
-    # --- what runs ----------------------------------------------------------------------------------------
+        self._add_default_checks()
 
     def add(self, runnable: Runnable, *, needs_leader: bool = True) -> None:
-        """Run something with the manager; after the start it starts at once (or with the lead).
+        """Add a runnable. If its startup stage has already been reached, it starts immediately.
 
         Raises:
-            GroupStopped: the manager is stopping.
+            GroupStopped: The manager is stopping.
         """
-        (self._leaders if needs_leader else self._others).add(runnable)
+        (self._leaders if needs_leader else self._non_leaders).add(runnable)
 
     def add_controller(self, spec: ControllerSpec, reconciler: Reconciler) -> Controller:
         """Create a controller, register its informers and run it with the manager.
@@ -143,7 +142,7 @@ class Manager:
             ValueError: a controller of that name was added before.
         """
         gated = self.options.read_your_writes if spec.read_your_writes is None else spec.read_your_writes
-        engine = Engine(
+        engine = ControllerRunner(
             spec.name,
             reconciler,
             self.clock,
@@ -167,25 +166,23 @@ class Manager:
         return engine
 
     def add_webhook(self, runnable: Runnable) -> None:
-        """Run a webhook server: it starts before the caches and stops after them."""
+        """Add a webhook server, which starts before the caches and stops after them."""
         self._webhooks.add(runnable)
 
-    # --- run ----------------------------------------------------------------------------------------------
-
     def run(self, stop: StopSignal) -> None:
-        """Run until `stop` is set or something fails.
+        """Run until `stop` is set or a runnable fails.
 
         Raises:
-            LeadershipLost: the lease was lost. Nothing was stopped: end the process.
-            GracePeriodExceeded: something did not stop in time.
-            CacheSyncError: the first lists did not come in time.
-            Exception: whatever a runnable raised; everything else was stopped then.
+            LeadershipLost: The Lease was lost. Nothing was stopped, and the caller must exit the process.
+            GracePeriodExceeded: A runnable did not stop in time.
+            CacheSyncError: The informers did not sync in time.
+            Exception: The error of a failed runnable, raised after all others have stopped.
         """
         with self._lock:
             if self._ran:
                 raise RuntimeError("the manager ran before")
             self._ran = True
-        remove = stop.on_set(self._wake)
+        unsubscribe = stop.on_set(self._wake)
         try:
             try:
                 self._start(stop)
@@ -197,37 +194,37 @@ class Manager:
             self._raise_if_lost()
             self._shut_down()
         finally:
-            remove()
+            unsubscribe()
         if self._failure is not None:
             raise self._failure
 
     def _start(self, stop: StopSignal) -> None:
-        self._recorders.add(_Named("recorder", self.recorder))
+        self._recorders.add(_NamedRunnable("recorder", self.recorder))
         self._recorders.start()
         self.checks.freeze()
         for server in self._http_servers():
             self._servers.add(server)
         self._servers.start()
         self._webhooks.start()
-        self._caches.add(_Named("informers", self.cache))
+        self._caches.add(_NamedRunnable("informers", self.cache))
         self._caches.start()
         if not self.cache.wait_for_sync(stop, self.options.cache_sync_timeout):
             if stop.is_set():
                 return
             missing = ", ".join(self.cache.unsynced())
             raise CacheSyncError(f"no complete list within {self.options.cache_sync_timeout:g} s of: {missing}")
-        self._others.start()
+        self._non_leaders.start()
         for engine in list(self._controllers.values()):
             engine.warm_up(stop)
         if stop.is_set():
             return
         if self._elector is None:
-            self._lead()
+            self._start_leader_runnables()
         else:
             self._elections.add(_Election(self, self._elector))
             self._elections.start()
 
-    def _lead(self) -> None:
+    def _start_leader_runnables(self) -> None:
         self.leadership.since = self.clock.now()
         if self.options.before_leading is not None:
             self.options.before_leading()
@@ -245,22 +242,22 @@ class Manager:
             self._stopping = True
         _log.info("stopping", grace=timeout)
         hung: list[str] = []
-        for group in (self._others, self._leaders, self._caches, self._webhooks, self._servers):
+        for group in (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers):
             group.signal()
-            hung += group.join(_left(deadline, self.clock))
+            hung += group.join(_time_left(deadline, self.clock))
             if hung and timeout != 0:
                 break
         self._raise_if_lost()
         for client in self._clients[:1]:
             client.close()
         self._elections.signal()
-        self._elections.join(_left(deadline, self.clock))
+        self._elections.join(_time_left(deadline, self.clock))
         if self._elector is not None and not hung:
             self._elector.release()
         self.leadership.resign()
-        for group in (self._others, self._leaders, self._caches, self._webhooks, self._servers, self._recorders):
+        for group in (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers, self._recorders):
             group.signal()
-        hung += self._recorders.join(_left(deadline, self.clock))
+        hung += self._recorders.join(_time_left(deadline, self.clock))
         for client in self._clients:
             client.close()
         for transport in self._transports:
@@ -271,9 +268,9 @@ class Manager:
             )
 
     def lost_leadership(self, error: LeadershipLost) -> None:
-        """The election's thread reports the loss of the lease."""
+        """Handle the loss of the Lease. Called from the election thread."""
         self.metrics.leader.labels(self._lease_name()).set(0)
-        _log.critical("leadership lost: the process ends", error=str(error))
+        _log.critical("leadership lost, exiting", error=str(error))
         if self.options.on_leadership_lost is not None:
             self.options.on_leadership_lost(error)
         with self._lock:
@@ -281,11 +278,9 @@ class Manager:
             self._lock.notify_all()
 
     def acquired_leadership(self) -> None:
-        """The election's thread reports that this process leads."""
+        """Start the runnables that need leadership. Called from the election thread."""
         self.metrics.leader.labels(self._lease_name()).set(1)
-        self._lead()
-
-    # --- inside -------------------------------------------------------------------------------------------
+        self._start_leader_runnables()
 
     def _group(self, name: str) -> RunnableGroup:
         return RunnableGroup(name, self.clock, self._fail)
@@ -293,10 +288,10 @@ class Manager:
     def _fail(self, name: str, error: Exception) -> None:
         with self._lock:
             if self._stopping:
-                _log.warning("failed while stopping", runnable=name, error=str(error))
+                _log.warning("runnable failed during shutdown", runnable=name, error=str(error))
                 return
             if self._failure is None:
-                _log.error("runnable failed: the manager stops", runnable=name, exc_info=error)
+                _log.error("runnable failed, stopping the manager", runnable=name, exc_info=error)
                 self._failure = error
             self._lock.notify_all()
 
@@ -328,14 +323,14 @@ class Manager:
                 pool_size=1,
                 user_agent=f"{self.options.name}/leader-election",
                 observer=self.metrics.observe_request(self.options.config.host),
-                # Renewals are the steady source of the server's time: an idle manager sends little else.
-                on_date=self.clock.heard if isinstance(self.clock, ServerClock) else None,
+                # An idle manager sends few other requests, so renewals keep the clock in sync.
+                on_date=self.clock.observe_date if isinstance(self.clock, ServerClock) else None,
             ),
             field_manager=self.options.field_manager or self.options.name,
             retry=NO_RETRY,
             timeout=max(1.0, election.renew_deadline / 2),
         )
-        client.on_answer(self.metrics.observe_answer)
+        client.on_answer(self.metrics.observe_response)
         slow = self.metrics.leader_slowpath.labels(election.name)
         return LeaderElector(client, self.clock, election, namespace, on_slow_path=slow.inc)
 
@@ -359,7 +354,7 @@ class Manager:
             servers.append(self.metrics_server)
         return servers
 
-    def _default_checks(self) -> None:
+    def _add_default_checks(self) -> None:
         def caches() -> None:
             missing = self.cache.unsynced()
             if missing:
@@ -379,8 +374,8 @@ class Manager:
         self.checks.add_healthz("ping", lambda: None)
 
 
-class _Named:
-    """A runnable under a name for its thread."""
+class _NamedRunnable:
+    """Gives a runnable a name, which is used for its thread."""
 
     def __init__(self, name: str, runnable: Runnable) -> None:
         self.name = name
@@ -391,7 +386,7 @@ class _Named:
 
 
 class _Election:
-    """Competes, then keeps the lease."""
+    """A runnable that acquires the Lease and then renews it."""
 
     name = "elector"
 
@@ -409,9 +404,9 @@ class _Election:
             self._manager.lost_leadership(error)
 
 
-def _left(deadline: float | None, clock: Clock) -> float | None:
+def _time_left(deadline: float | None, clock: Clock) -> float | None:
     return None if deadline is None else max(0.0, deadline - clock.monotonic())
 
 
-def _tell_step(seconds: float) -> None:
-    _log.warning("the API server's clock differs from the one in use: going by the server's", seconds=seconds)
+def _log_clock_step(seconds: float) -> None:
+    _log.warning("clock differs from the API server's, using the server's time", seconds=seconds)

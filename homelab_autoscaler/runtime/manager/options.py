@@ -1,4 +1,4 @@
-"""What a manager is told at its start."""
+"""The options of a manager, and the `Runnable` interface."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_autoscaler.runtime.cache import ReflectorOptions
-    from homelab_autoscaler.runtime.config import ClientConfig
+    from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions
     from homelab_autoscaler.runtime.stop import StopSignal
 
 
 class Runnable(Protocol):
-    """Something that runs until it is told to stop.
+    """A component that runs until it is asked to stop.
 
-    Returning early is fine; raising stops the manager, which raises the same error.
+    It may return early. If it raises, the manager stops and re-raises the error.
     """
 
     def run(self, stop: StopSignal) -> None:
@@ -29,25 +29,25 @@ class Runnable(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ManagerOptions:
-    """Options of a Manager. Times in seconds.
+    """The options of a `Manager`. Durations are in seconds.
 
     Attributes:
-        config: the API server.
-        clock: time, for everything in the manager.
-        name: component name in events and as user agent.
-        field_manager: owner of the fields that are written; None takes `name`.
-        leader_election: None to lead without asking anybody.
-        health_address: where probes are answered, such as `:8081`; None for nowhere.
-        metrics_address: where metrics are answered, such as `:8080`; the same as `health_address` shares its server.
-        graceful_timeout: for everything to stop; 0 waits for nothing, a negative one forever.
-        cache_sync_timeout: for the first lists.
-        cache_max_silence: readiness fails when a kind was not heard of for so long.
-        pool_size: kept connections; more than watches and workers together.
-        reflector: numbers of the reflectors.
-        read_your_writes: put passes off until the cache has seen the writes of the pass before.
-        before_leading: called with the lead, before anything that needs it starts; raising stops the manager.
-        on_leadership_lost: called when the lease is lost, at once and from the election's thread. It is the outermost
-            layer's way to end the process; the default None makes `run` raise LeadershipLost without grace.
+        config: The server address and the credentials.
+        clock: The clock of all components.
+        name: The component name in Events, and the user agent.
+        field_manager: The field manager of all writes. Defaults to `name`.
+        leader_election: The leader election options, or None to disable it.
+        health_address: The address of the probe endpoints, such as `:8081`, or None to disable them.
+        metrics_address: The address of the metrics endpoint, or None. It may equal `health_address`.
+        graceful_timeout: How long to wait for shutdown. 0 does not wait, and a negative value waits forever.
+        cache_sync_timeout: How long to wait for the informers to sync.
+        cache_max_silence: Readiness fails if an informer receives nothing for this long.
+        pool_size: The maximum number of idle connections. It should exceed the number of workers and of watches.
+        reflector: The options of all reflectors.
+        read_your_writes: Delay a reconcile until the cache contains the previous one's writes.
+        before_leading: Called on the leader before its runnables start. If it raises, the manager stops.
+        on_leadership_lost: Called from the election thread to exit the process. By default, `run` raises
+            `LeadershipLost` without a graceful shutdown.
     """
 
     config: ClientConfig

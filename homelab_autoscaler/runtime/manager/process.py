@@ -1,4 +1,4 @@
-"""The outermost layer: signals in, exit code out."""
+"""Runs a manager as the main task of a process, with signal handling."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ EXIT_FAILED = 1
 
 
 def exit_now(code: int = EXIT_FAILED) -> NoReturn:
-    """End the process without running anything more: no handlers, no waiting threads, no releases."""
+    """Exit immediately, without running exit handlers, waiting for threads or releasing the Lease."""
     for stream in (sys.stdout, sys.stderr):
         stream.flush()
     os._exit(code)
 
 
 def stop_on_signals(stop: StopSignal, on_second: Callable[[], None] = exit_now) -> None:
-    """SIGTERM and SIGINT stop; a second one ends the process at once. Main thread only."""
+    """Set `stop` on SIGTERM or SIGINT, and call `on_second` on a second signal. Main thread only."""
 
     def handle(signum: int, frame: FrameType | None) -> None:
         del signum, frame
@@ -40,9 +40,9 @@ def stop_on_signals(stop: StopSignal, on_second: Callable[[], None] = exit_now) 
 
 
 def run_process(manager: Manager, stop: StopSignal | None = None, end: Callable[[], NoReturn] = exit_now) -> None:
-    """Run a manager as the business of this process; call it from the main thread.
+    """Run a manager until a signal arrives. Call this from the main thread.
 
-    A lost lease ends the process at once through `end`. Other errors are raised for the caller to report.
+    If leadership is lost, `end` is called to exit the process. Other errors are raised.
     """
     stop = stop or StopSignal()
     stop_on_signals(stop)

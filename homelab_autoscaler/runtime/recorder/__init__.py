@@ -1,9 +1,9 @@
-"""Events about objects: `EventRecorder` takes them, a sink writes them."""
+"""Records Kubernetes Events. `EventRecorder` queues them, and a sink writes them to the API server."""
 
-from homelab_autoscaler.runtime.recorder.correlator import COMBINED_PREFIX, Correlator, CorrelatorOptions, Observation
+from homelab_autoscaler.runtime.recorder.correlator import COMBINED_PREFIX, Correlator, CorrelatorOptions, RecordedEvent
 from homelab_autoscaler.runtime.recorder.model import CoreEvent, ObjectReference
 from homelab_autoscaler.runtime.recorder.recorder import EventRecorder, EventSink, EventType
-from homelab_autoscaler.runtime.recorder.sinks import CoreSink
+from homelab_autoscaler.runtime.recorder.sink import CoreSink
 
 __all__ = [
     "COMBINED_PREFIX",
@@ -15,5 +15,5 @@ __all__ = [
     "EventSink",
     "EventType",
     "ObjectReference",
-    "Observation",
+    "RecordedEvent",
 ]

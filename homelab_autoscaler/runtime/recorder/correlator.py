@@ -1,7 +1,6 @@
-"""Correlation of events: repeat counts, combining of similar ones, and a limit on chatter.
+"""Counts repeated events, aggregates similar ones and filters spam, like client-go's EventCorrelator.
 
-Pure but for the clock; used by one thread. The tables keep hashes of names and messages, not the texts, which would
-be megabytes in a large pool; two equal hashes of 64 bits would count one event for another.
+Not thread-safe. The tables store 64-bit hashes instead of texts to save memory. A collision would merge two events.
 """
 
 from __future__ import annotations
@@ -25,14 +24,14 @@ COMBINED_PREFIX = "(combined from similar events): "
 
 @dataclass(frozen=True, slots=True)
 class CorrelatorOptions:
-    """Numbers of the correlation.
+    """The options of event correlation.
 
     Attributes:
-        table_size: entries of each table; the least recently used goes.
-        similar_limit: from this many different messages with otherwise equal key on they are combined.
-        similar_window: seconds after which such a count starts over.
-        burst: events of one object that are written at once.
-        refill: seconds per further event of it.
+        table_size: The capacity of each LRU table.
+        similar_limit: The number of different messages for one object and reason at which aggregation starts.
+        similar_window: Seconds without a similar event after which that count resets.
+        burst: The number of events of one type that an object can have in a burst.
+        refill: Seconds until one more event is allowed.
     """
 
     table_size: int = 4096
@@ -43,28 +42,28 @@ class CorrelatorOptions:
 
 
 class LruTable(Generic[V]):
-    """A dictionary that forgets its least recently used entries."""
+    """A mapping with a fixed capacity that evicts the least recently used entry."""
 
     def __init__(self, size: int) -> None:
         self._size = size
         self._entries: OrderedDict[object, V] = OrderedDict()
 
     def get(self, key: object) -> V | None:
-        """The entry, None if there is none."""
+        """Return the value of a key, or None."""
         value = self._entries.get(key)
         if value is not None:
             self._entries.move_to_end(key)
         return value
 
     def put(self, key: object, value: V) -> None:
-        """Set an entry."""
+        """Set the value of a key."""
         self._entries[key] = value
         self._entries.move_to_end(key)
         if len(self._entries) > self._size:
             self._entries.popitem(last=False)
 
-    def get_or_make(self, key: object, make: Callable[[], V]) -> V:
-        """The entry, made when there is none."""
+    def get_or_create(self, key: object, make: Callable[[], V]) -> V:
+        """Return the value of a key, calling `make` to create it if it is missing."""
         value = self.get(key)
         if value is None:
             value = make()
@@ -72,11 +71,11 @@ class LruTable(Generic[V]):
         return value
 
     def pop(self, key: object) -> None:
-        """Forget an entry."""
+        """Remove a key if it is present."""
         self._entries.pop(key, None)
 
     def items(self) -> list[tuple[object, V]]:
-        """All entries, least recently used first."""
+        """Return all entries, least recently used first."""
         return list(self._entries.items())
 
     def __len__(self) -> int:
@@ -84,8 +83,8 @@ class LruTable(Generic[V]):
 
 
 @dataclass(frozen=True, slots=True)
-class Observation:
-    """Something worth an event, as recorded."""
+class RecordedEvent:
+    """An event as it was recorded, before correlation."""
 
     reference: ObjectReference
     type: str
@@ -95,15 +94,15 @@ class Observation:
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
-    """What to write for an observation.
+class CorrelationResult:
+    """What to write for a recorded event.
 
     Attributes:
-        key: identifies the stored event that this one repeats.
-        message: the observation's, or the combined one.
-        count: how often it happened, including now.
-        first: when it happened first.
-        stored_name: name of the event to patch; None to create one.
+        key: Identifies the series of repeats that the event belongs to.
+        message: The original or the aggregated message.
+        count: The number of occurrences, including this one.
+        first: The time of the first occurrence.
+        stored_name: The name of the Event to patch, or None to create one.
     """
 
     key: object
@@ -114,69 +113,72 @@ class Verdict:
 
 
 @dataclass(slots=True)
-class _Similar:
+class _SimilarEvents:
     messages: tuple[int, ...]
     last: float
 
 
 @dataclass(slots=True)
-class _Seen:
+class _EventHistory:
     count: int
     first: datetime
     name: str | None
 
 
 class Correlator:
-    """Decides for each observation: drop it, count it, combine it, or write it."""
+    """Decides whether to create, patch, aggregate or drop each event."""
 
     def __init__(self, clock: Clock, options: CorrelatorOptions | None = None) -> None:
         self._clock = clock
         self._options = options or CorrelatorOptions()
         size = self._options.table_size
         self._buckets: LruTable[TokenBucket] = LruTable(size)
-        self._similar: LruTable[_Similar] = LruTable(size)
-        self._seen: LruTable[_Seen] = LruTable(size)
+        self._similar: LruTable[_SimilarEvents] = LruTable(size)
+        self._seen: LruTable[_EventHistory] = LruTable(size)
 
-    def judge(self, observation: Observation) -> Verdict | None:
-        """What to write, None when the object has used up its events."""
-        reference = observation.reference
-        who = (reference.api_version, reference.kind, reference.namespace, reference.name, reference.uid)
-        what = hash((who, observation.type, observation.reason))
-        message, key = self._combine(what, observation.message)
-        bucket = self._buckets.get_or_make(
-            hash((who, observation.type)),
+    def correlate(self, event: RecordedEvent) -> CorrelationResult | None:
+        """Return what to write for an event, or None if the object has exceeded its rate limit."""
+        reference = event.reference
+        object_key = (reference.api_version, reference.kind, reference.namespace, reference.name, reference.uid)
+        aggregate_key = hash((object_key, event.type, event.reason))
+        message, key = self._aggregate(aggregate_key, event.message)
+        bucket = self._buckets.get_or_create(
+            hash((object_key, event.type)),
             lambda: TokenBucket(1 / self._options.refill, self._options.burst, self._clock),
         )
         if not bucket.try_take():
             return None
         seen = self._seen.get(key)
         if seen is None:
-            seen = _Seen(0, observation.at, None)
+            seen = _EventHistory(0, event.at, None)
             self._seen.put(key, seen)
         seen.count += 1
-        return Verdict(key, message, seen.count, seen.first, seen.name)
+        return CorrelationResult(key, message, seen.count, seen.first, seen.name)
 
-    def stored(self, key: object, name: str) -> None:
-        """The event of this key was created under this name."""
+    def record_name(self, key: object, name: str) -> None:
+        """Remember the name of the Event that was created for a key."""
         seen = self._seen.get(key)
         if seen is not None:
             seen.name = name
 
-    def vanished(self, verdict: Verdict, observation: Observation) -> Verdict:
-        """The event that should be patched is no longer stored (events live for an hour): begin a new one."""
-        self._seen.put(verdict.key, _Seen(1, observation.at, None))
-        return replace(verdict, count=1, first=observation.at, stored_name=None)
+    def restart(self, result: CorrelationResult, event: RecordedEvent) -> CorrelationResult:
+        """Start a new Event because the one to patch no longer exists. Events expire after an hour."""
+        self._seen.put(result.key, _EventHistory(1, event.at, None))
+        return replace(result, count=1, first=event.at, stored_name=None)
 
-    def _combine(self, what: int, message: str) -> tuple[str, int]:
+    def _aggregate(self, aggregate_key: int, message: str) -> tuple[str, int]:
         now = self._clock.monotonic()
-        similar = self._similar.get(what)
+        similar = self._similar.get(aggregate_key)
         if similar is None or now - similar.last > self._options.similar_window:
-            similar = _Similar((), now)
-            self._similar.put(what, similar)
+            similar = _SimilarEvents((), now)
+            self._similar.put(aggregate_key, similar)
         similar.last = now
-        key, limit = hash((what, message)), self._options.similar_limit
+        key, limit = hash((aggregate_key, message)), self._options.similar_limit
         if key not in similar.messages:
             similar.messages = (*similar.messages, key)[-limit:]
         if len(similar.messages) < limit:
             return message, key
-        return COMBINED_PREFIX + message, what  # one event stands for all of them, and shows the newest message
+        return (
+            COMBINED_PREFIX + message,
+            aggregate_key,
+        )  # One Event represents all similar ones and shows the latest message.

@@ -10,7 +10,7 @@ from homelab_api.meta import KubeModel, KubeObject, MicroTime, ResourceInfo, Tim
 
 
 class ObjectReference(KubeModel):
-    """Which object an event is about."""
+    """The object that an Event refers to."""
 
     api_version: str = ""
     kind: str = ""
@@ -21,21 +21,21 @@ class ObjectReference(KubeModel):
 
 
 class EventSource(KubeModel):
-    """Who reports, in the old form."""
+    """The component that reported an Event."""
 
     component: str = ""
     host: str | None = None
 
 
 class EventSeries(KubeModel):
-    """How often the same was observed, in the new form."""
+    """The repeat count of an Event that was written through the events.k8s.io API."""
 
     count: int = 0
     last_observed_time: MicroTime | None = None
 
 
 class CoreEvent(KubeObject):
-    """corev1 Event."""
+    """A core/v1 Event."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Event", "events")
 

@@ -1,4 +1,4 @@
-"""EventRecorder: tells people about objects, without ever making anyone wait."""
+"""The event recorder, which writes Kubernetes Events in the background."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
     UnavailableError,
 )
-from homelab_autoscaler.runtime.recorder.correlator import LruTable, Observation
+from homelab_autoscaler.runtime.recorder.correlator import LruTable, RecordedEvent
 from homelab_autoscaler.runtime.recorder.model import ObjectReference
 
 if TYPE_CHECKING:
@@ -29,35 +29,35 @@ if TYPE_CHECKING:
 
 EventType = Literal["Normal", "Warning"]
 QUEUE_SIZE = 1000
-TRIES = 12
+MAX_ATTEMPTS = 12
 RETRY_AFTER = 10.0
 MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
-_RETRIED = (TransportError, TooManyRequestsError, InternalServerError, UnavailableError, ServerTimeoutError)
+_RETRIABLE_ERRORS = (TransportError, TooManyRequestsError, InternalServerError, UnavailableError, ServerTimeoutError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.recorder")
 
 
 class EventSink(Protocol):
     """The destination of recorded events. `CoreSink` writes them to the API server."""
 
-    def write(self, observation: Observation) -> bool:
-        """Correlate and write one; False when it was dropped as chatter. Raises ApiError; may be called again then."""
+    def write(self, observation: RecordedEvent) -> bool:
+        """Write an event. Return False if it was dropped as spam. May be called again after an ApiError."""
         ...
 
 
 class EventRecorder:
-    """Puts events on a bounded queue that one thread writes to the API server.
+    """Puts events on a bounded queue, from which one thread writes them to the API server.
 
-    Guarantees: `event` never blocks and never raises for the server's sake; an event that the server cannot take now
-    is tried up to 12 times, about 10 s apart. Non-guarantees: events are dropped when the queue is full, when an
-    object has too many, when the server refuses them, and when the process ends. Never read events to decide.
+    `event` never blocks and never raises API errors. After a temporary error, a write is tried up to 12 times, about
+    10 s apart. Events are best effort: they are dropped if the queue is full, the object exceeds its rate limit, the
+    server denies them or the process exits. Never base a decision on them.
 
     Args:
-        sink: where and in which form they are written.
-        clock: time.
-        on_dropped: told the cause (`queue full`, `spam`, `refused`, `gave up`) of each event that is not written.
-        queue_size: bound of the queue.
-        rng: spreads the first retry.
+        sink: Writes the events.
+        clock: The source of time.
+        on_dropped: Called with the cause of each dropped event: `queue full`, `spam`, `refused` or `gave up`.
+        queue_size: The capacity of the queue.
+        rng: The source of jitter for the first retry.
     """
 
     def __init__(
@@ -73,16 +73,16 @@ class EventRecorder:
         self._clock = clock
         self._on_dropped = on_dropped
         self._queue_size = queue_size
-        self._rng = rng or random.Random()  # noqa: S311 - jitter needs no secrecy
+        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._condition = threading.Condition()
-        self._queue: deque[Observation] = deque()
+        self._queue: deque[RecordedEvent] = deque()
         self._recent: LruTable[float] = LruTable(4096)
         self._busy = False
         self._closed = False
-        self._listeners: list[Callable[[KubeObject, Observation], None]] = []
+        self._listeners: list[Callable[[KubeObject, RecordedEvent], None]] = []
 
-    def on_event(self, listener: Callable[[KubeObject, Observation], None]) -> None:
-        """Be told of each event with its object, also if the server refuses it; in the caller's thread: be quick."""
+    def on_event(self, listener: Callable[[KubeObject, RecordedEvent], None]) -> None:
+        """Register a fast callback for each event, even one that is not written. It runs in the caller's thread."""
         self._listeners.append(listener)
 
     def event(
@@ -95,16 +95,16 @@ class EventRecorder:
         dedupe: Sequence[str] | None = None,
         window: float = DEDUPE_WINDOW,
     ) -> None:
-        """Record that something happened to an object.
+        """Record an event for an object.
 
         Args:
-            obj: what it is about; cluster-scoped objects' events are kept in namespace `default`.
-            type_: Warning for what people should look at.
-            reason: one CamelCase word for machines and filters.
-            message: a sentence for people; cut to 1,024 characters.
-            dedupe: what makes this event the same as another of its object and reason, whatever the message says (an
-                empty sequence: always the same); a repetition within `window` is dropped. None: every event counts.
-            window: seconds for which a repetition by `dedupe` is dropped.
+            obj: The object. Events for cluster-scoped objects are stored in the `default` namespace.
+            type_: Normal, or Warning if the event needs attention.
+            reason: A machine-readable reason in CamelCase.
+            message: A human-readable message. It is truncated to 1,024 characters.
+            dedupe: Drop the event if one with the same object, type, reason and these values was recorded within
+                `window`, whatever its message. None disables this.
+            window: The deduplication window in seconds.
         """
         reference = ObjectReference(
             api_version=obj.resource.api_version,
@@ -114,25 +114,25 @@ class EventRecorder:
             uid=obj.uid or None,
             resource_version=obj.metadata.resource_version or None,
         )
-        observation = Observation(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now())
+        observation = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now())
         with self._condition:
             if self._closed:
                 return
-            if dedupe is not None and self._repeats(hash((obj.uid or obj.name, type_, reason, *dedupe)), window):
+            if dedupe is not None and self._is_duplicate(hash((obj.uid or obj.name, type_, reason, *dedupe)), window):
                 return
             full = len(self._queue) >= self._queue_size
             if not full:
                 self._queue.append(observation)
                 self._condition.notify_all()
         if full:
-            self._dropped("queue full", observation)
+            self._report_dropped("queue full", observation)
         for listener in self._listeners:
             try:
                 listener(obj, observation)
-            except Exception:  # noqa: BLE001 - a bug in a listener must not fail the pass that tells
-                _log.exception("a listener to events failed", reason=reason)
+            except Exception:  # noqa: BLE001 - a bug in a listener must not fail the reconcile
+                _log.exception("event listener failed", reason=reason)
 
-    def _repeats(self, key: int, window: float) -> bool:
+    def _is_duplicate(self, key: int, window: float) -> bool:
         now = self._clock.monotonic()
         last = self._recent.get(key)
         if last is not None and now - last < window:
@@ -141,7 +141,7 @@ class EventRecorder:
         return False
 
     def run(self, stop: StopSignal) -> None:
-        """Write until stopped; what is queued then is tried once more, without waiting for retries."""
+        """Write events until `stop` is set. Events that are still queued then get one attempt each."""
         remove = stop.on_set(self._wake)
         try:
             while True:
@@ -158,7 +158,7 @@ class EventRecorder:
                 self._closed = True
 
     def wait_until_written(self, timeout: float) -> bool:
-        """Wait until the queue is empty and nothing is being written; False when out of time. For tests and the end."""
+        """Wait until all queued events have been processed. Return False after `timeout` seconds."""
         deadline = self._clock.monotonic() + timeout
         with self._condition:
             while self._queue or self._busy:
@@ -168,7 +168,7 @@ class EventRecorder:
                 self._clock.wait(self._condition, remaining)
             return True
 
-    def _next(self, stop: StopSignal) -> Observation | None:
+    def _next(self, stop: StopSignal) -> RecordedEvent | None:
         with self._condition:
             while not self._queue:
                 if stop.is_set():
@@ -177,34 +177,36 @@ class EventRecorder:
             self._busy = True
             return self._queue.popleft()
 
-    def _write(self, observation: Observation, stop: StopSignal) -> None:
-        for attempt in range(1, TRIES + 1):
+    def _write(self, observation: RecordedEvent, stop: StopSignal) -> None:
+        for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
                 written = self._sink.write(observation)
-            except _RETRIED as error:
-                if attempt == TRIES or stop.is_set():
-                    _log.warning("event given up", reason=observation.reason, error=str(error))
+            except _RETRIABLE_ERRORS as error:
+                if attempt == MAX_ATTEMPTS or stop.is_set():
+                    _log.warning("dropping event after retries", reason=observation.reason, error=str(error))
                     break
                 wait = RETRY_AFTER * (self._rng.random() if attempt == 1 else 1.0)
                 self._clock.sleep(wait, stop)
             except ApiError as error:
                 quiet = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
-                (_log.debug if quiet else _log.warning)("event refused", reason=observation.reason, error=str(error))
-                self._dropped("refused", observation)
+                (_log.debug if quiet else _log.warning)(
+                    "API server rejected event", reason=observation.reason, error=str(error)
+                )
+                self._report_dropped("refused", observation)
                 return
             except Exception:  # noqa: BLE001 - a bug in a sink must not end the recorder
-                _log.exception("event lost", reason=observation.reason)
-                self._dropped("refused", observation)
+                _log.exception("dropping event after an unexpected error", reason=observation.reason)
+                self._report_dropped("refused", observation)
                 return
             else:
                 if not written:
-                    self._dropped("spam", observation)
+                    self._report_dropped("spam", observation)
                 return
-        self._dropped("gave up", observation)
+        self._report_dropped("gave up", observation)
 
-    def _dropped(self, cause: str, observation: Observation) -> None:
+    def _report_dropped(self, cause: str, observation: RecordedEvent) -> None:
         if cause == "queue full":
-            _log.warning("event dropped: too many are waiting", reason=observation.reason)
+            _log.warning("dropping event because the queue is full", reason=observation.reason)
         if self._on_dropped is not None:
             self._on_dropped(cause)
 

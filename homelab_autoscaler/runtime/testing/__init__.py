@@ -1,4 +1,4 @@
-"""What tests of operators need: virtual time, and a source of objects without a server."""
+"""Test helpers for operators: a fake clock, a fake list/watch source and a cache mutation detector."""
 
 from homelab_autoscaler.runtime.testing.clock import FakeClock, eventually
 from homelab_autoscaler.runtime.testing.mutation import MutationDetector, MutationError

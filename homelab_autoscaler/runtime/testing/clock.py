@@ -1,4 +1,4 @@
-"""FakeClock: time that moves only when a test says so."""
+"""A fake clock that advances only when a test steps it, and a polling helper."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ _START = datetime(2026, 1, 1, tzinfo=UTC)
 
 
 class FakeClock(Clock):
-    """Virtual time for code that takes a Clock; `step` wakes whoever waits for the moment that has come.
+    """A `Clock` with virtual time. `step` advances it and wakes the threads whose timeouts have expired.
 
-    Threads under test are real, so a test first makes sure that they wait (`wait_for_waiters`), then steps.
+    The threads under test are real, so call `wait_for_waiters` before `step`.
     """
 
     def __init__(self, start: datetime = _START) -> None:
@@ -29,17 +29,17 @@ class FakeClock(Clock):
         self._next = 0
 
     def now(self) -> datetime:
-        """See Clock."""
+        """Return the virtual wall-clock time."""
         with self._lock:
             return self._now
 
     def monotonic(self) -> float:
-        """See Clock."""
+        """Return the virtual monotonic time."""
         with self._lock:
             return self._monotonic
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """See Clock."""
+        """Wait on a locked condition. Return False if the virtual timeout expired."""
         if timeout is None:
             return condition.wait()
         if timeout <= 0:
@@ -59,7 +59,7 @@ class FakeClock(Clock):
                 self._lock.notify_all()
 
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
-        """See Clock."""
+        """Sleep in virtual time. Return True if `stop` ended the sleep."""
         if stop is not None:
             return stop.wait(seconds, self)
         condition = threading.Condition()
@@ -70,7 +70,7 @@ class FakeClock(Clock):
         return False
 
     def step(self, amount: float | timedelta) -> None:
-        """Move both clocks forward and wake whose time has come."""
+        """Advance both clocks and wake the threads whose timeouts have expired."""
         seconds = amount.total_seconds() if isinstance(amount, timedelta) else amount
         with self._lock:
             self._now += timedelta(seconds=seconds)
@@ -81,28 +81,28 @@ class FakeClock(Clock):
             with condition:
                 condition.notify_all()
 
-    def set(self, instant: datetime) -> None:
-        """Set the wall clock alone, forward or back, as NTP does; waits are not touched."""
+    def set(self, when: datetime) -> None:
+        """Set only the wall clock, as NTP does. Waiting threads are not affected."""
         with self._lock:
-            self._now = instant
+            self._now = when
 
     @property
     def waiters(self) -> int:
-        """How many threads wait for a time."""
+        """The number of threads that are waiting with a timeout."""
         with self._lock:
             return len(self._waiters)
 
     def next_deadline(self) -> float | None:
-        """Seconds until the first waiting thread is due, None if none waits for a time."""
+        """Return the seconds until the next timeout, or None if no thread is waiting with one."""
         with self._lock:
             times = [deadline for deadline, _ in self._waiters.values()]
             return None if not times else min(times) - self._monotonic
 
     def wait_for_waiters(self, count: int = 1, real_timeout: float = 10.0) -> None:
-        """Wait in real time until that many threads wait for a virtual time.
+        """Wait in real time until `count` threads are waiting with a virtual timeout.
 
         Raises:
-            TimeoutError: they did not come.
+            TimeoutError: Too few threads are waiting after `real_timeout` seconds.
         """
         end = time.monotonic() + real_timeout
         with self._lock:
@@ -114,10 +114,10 @@ class FakeClock(Clock):
 
 
 def eventually(condition: object, real_timeout: float = 10.0, *, what: str = "the condition") -> None:
-    """Wait in real time until a callable returns something true.
+    """Poll a callable in real time until it returns a true value.
 
     Raises:
-        TimeoutError: it did not; `what` names it.
+        TimeoutError: It is still false after `real_timeout` seconds. The message includes `what`.
     """
     assert callable(condition)
     end = time.monotonic() + real_timeout

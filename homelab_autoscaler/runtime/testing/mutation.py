@@ -1,70 +1,72 @@
-"""Mutation detector: finds code that changed a cached object."""
+"""Detects code that modifies cached objects, like client-go's cache mutation detector."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from homelab_autoscaler.runtime.event import CreateEvent, UpdateEvent
+from homelab_autoscaler.runtime.cache.event import CreateEvent, UpdateEvent
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.runtime.cache.cache import Cache
+    from homelab_autoscaler.runtime.cache.event import Event
     from homelab_autoscaler.runtime.cache.informer import Informer
-    from homelab_autoscaler.runtime.event import Event
 
 
 class MutationError(AssertionError):
-    """A cached object was changed by a reader."""
+    """A cached object was modified."""
 
 
 class MutationDetector:
-    """Notes every object as it comes into a cache, to compare later. For tests: it writes each out as JSON.
+    """Takes a JSON snapshot of each object that enters a cache, for comparison later.
 
-    Models are frozen, but a list or a dict inside one is not.
+    Models are frozen, but the lists and dicts inside them are not.
 
     Args:
-        cache: its informers of now are watched; make the detector when all are there, and best before they start.
+        cache: Only its existing informers are checked. Create the detector before they start.
     """
 
     def __init__(self, cache: Cache) -> None:
-        self._notes = [_Notes(informer) for informer in cache.informers()]
+        self._snapshots = [_Snapshots(informer) for informer in cache.informers()]
 
     def check(self) -> None:
-        """Compare what the cache holds now with what came.
+        """Compare the cached objects with their snapshots.
 
         Raises:
-            MutationError: naming the object and the fields at its top level that differ.
+            MutationError: An object differs. The message names it and its changed top-level fields.
         """
-        for notes in self._notes:
-            notes.check()
+        for snapshots in self._snapshots:
+            snapshots.check()
 
 
-class _Notes:
-    """What came through one informer: each object's version, and what it said."""
+class _Snapshots:
+    """The snapshots of one informer's objects, by UID and resourceVersion."""
 
     def __init__(self, informer: Informer[Any]) -> None:
         self._informer = informer
-        self._came: dict[tuple[str, str], JsonObject] = {}
-        # Heard in the thread of the watch, so before any reader in a thread of its own has the object.
-        informer.add_handler(self._take, name="mutations", direct=True)
+        self._originals: dict[tuple[str, str], JsonObject] = {}
+        # A direct handler takes the snapshot before handlers in other threads receive the object.
+        informer.add_handler(self._on_event, name="mutations", direct=True)
 
-    def _take(self, event: Event[KubeObject]) -> None:
+    def _on_event(self, event: Event[KubeObject]) -> None:
         match event:
             case CreateEvent():
-                self._note(event.object)
+                self._snapshot(event.object)
             case UpdateEvent():
-                self._note(event.new)
+                self._snapshot(event.new)
             case _:
                 pass
 
-    def _note(self, obj: KubeObject) -> None:
-        # Told again it may have been changed since: the first word counts.
-        self._came.setdefault((obj.uid, obj.metadata.resource_version), obj.to_json())
+    def _snapshot(self, obj: KubeObject) -> None:
+        # Keep the first snapshot, because the object may have been modified before a resync.
+        self._originals.setdefault((obj.uid, obj.metadata.resource_version), obj.to_json())
 
     def check(self) -> None:
         for obj in self._informer.store.list():
-            now, came = obj.to_json(), self._came.get((obj.uid, obj.metadata.resource_version))
-            if came is not None and now != came:
-                fields = sorted(name for name in now.keys() | came.keys() if now.get(name) != came.get(name))
+            current, original = obj.to_json(), self._originals.get((obj.uid, obj.metadata.resource_version))
+            if original is not None and current != original:
+                fields = sorted(
+                    name for name in current.keys() | original.keys() if current.get(name) != original.get(name)
+                )
                 kind = self._informer.kind.resource.kind
                 raise MutationError(f"{kind} {obj.name} was changed in the cache: {', '.join(fields)}")

@@ -1,4 +1,4 @@
-"""FakeSource: a list/watch source without a server, which a test fills, cuts, delays and compacts."""
+"""An in-memory `ListWatch` with fault injection."""
 
 from __future__ import annotations
 
@@ -17,16 +17,15 @@ if TYPE_CHECKING:
 
 
 class FakeSource(ListWatch):
-    """Objects of one kind with a history of changes, offered as an API server would.
+    """Serves objects of one kind and their change history, like an API server.
 
-    Each change gets the next version. `compact` forgets history, so that older watches get 410. Errors that a test
-    puts into `list_errors` and `watch_errors` are raised by the next calls, in order. Calls are recorded in `lists`
-    and `watches` (the versions asked for), `pages` (the limits) and `timeouts` (of watches), for tests about the
-    conversation itself. With `end_at_once` a watch ends when it has said what there is to say, and `repeat` if given.
+    Exceptions in `list_errors` and `watch_errors` are raised by the next calls, in order. `lists` and `watches` record
+    the requested versions, `pages` the limits and `timeouts` the watch timeouts. If `end_at_once` is set, each watch
+    ends after its backlog and the optional `repeat` event.
 
     Args:
-        resource: the kind.
-        streaming_list: whether `initial_events` is understood; else it is refused, as by an older server.
+        resource: The kind.
+        streaming_list: Whether to support streaming lists. If False, they are rejected, as by an older server.
     """
 
     def __init__(self, resource: ResourceInfo, *, streaming_list: bool = False) -> None:
@@ -49,10 +48,8 @@ class FakeSource(ListWatch):
         self.end_at_once = False
         self.repeat: WatchEvent | None = None
 
-    # --- changes ------------------------------------------------------------------------------------------
-
     def add(self, obj: JsonObject) -> JsonObject:
-        """Store an object (new or changed) and tell the watches; returns it with its version."""
+        """Add or update an object and notify the watches. Return the object with its new version."""
         with self._lock:
             stored = self._stamp(obj)
             key = key_of(stored)
@@ -62,7 +59,7 @@ class FakeSource(ListWatch):
             return stored
 
     def remove(self, namespace: str | None, name: str) -> JsonObject:
-        """Delete an object and tell the watches; returns its last state, with the version of the deletion."""
+        """Delete an object and notify the watches. Return its final state."""
         with self._lock:
             key = f"{namespace}/{name}" if namespace else name
             last = self._stamp(self._objects.pop(key))
@@ -70,7 +67,7 @@ class FakeSource(ListWatch):
             return last
 
     def bookmark(self) -> str:
-        """Tell the watches the present version without a change; returns it."""
+        """Send a bookmark with the current version, and return that version."""
         with self._lock:
             version = str(self._version)
             event = WatchEvent("BOOKMARK", {"kind": self._resource.kind, "metadata": {"resourceVersion": version}})
@@ -79,46 +76,44 @@ class FakeSource(ListWatch):
             return version
 
     def touch(self) -> str:
-        """Raise the version, as a change of another kind would; returns it."""
+        """Increase the version, as a change to another kind would, and return it."""
         with self._lock:
             self._version += 1
             return str(self._version)
 
-    # --- faults -------------------------------------------------------------------------------------------
-
     def compact(self) -> None:
-        """Forget the history up to now: a watch from before gets 410."""
+        """Discard the history, so that a watch from an older version fails with 410."""
         with self._lock:
             self._compacted = self._version
             self._history.clear()
 
     def cut(self, error: Exception | None = None) -> None:
-        """End all open watches, with an error if one is given."""
+        """End all open watches, optionally with an error."""
         with self._lock:
             for watch in list(self._open):
                 watch.end(error)
             self._open.clear()
 
     def emit(self, event: WatchEvent) -> None:
-        """Send an item as it is to all open watches: an ERROR, nonsense, a repetition."""
+        """Send an arbitrary event to all open watches, such as an ERROR or a duplicate."""
         with self._lock:
             for watch in list(self._open):
                 watch.push(event)
 
     def hold(self) -> None:
-        """Keep events back from now on: the cache falls behind."""
+        """Hold back events until `release`, so that the cache becomes stale."""
         with self._lock:
             self.held = True
 
     def release(self) -> None:
-        """Send what was kept back."""
+        """Send the events that were held back."""
         with self._lock:
             self.held = False
             for watch in list(self._open):
                 watch.flush()
 
     def rewind(self, version: int) -> None:
-        """Go back to a lower version, as a server restored from a backup."""
+        """Go back to an older version, like a server that was restored from a backup."""
         with self._lock:
             self._version = version
             self._history.clear()
@@ -126,25 +121,23 @@ class FakeSource(ListWatch):
 
     @property
     def open_watches(self) -> int:
-        """How many watches are open."""
+        """The number of open watches."""
         with self._lock:
             return len(self._open)
 
     @property
     def version(self) -> int:
-        """The present version."""
+        """The current resourceVersion."""
         with self._lock:
             return self._version
 
     def keys(self) -> set[str]:
-        """Keys of the objects that exist."""
+        """Return the keys of all objects."""
         with self._lock:
             return set(self._objects)
 
-    # --- ListWatch ----------------------------------------------------------------------------------------
-
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
-        """See ListWatch; `limit` is honoured, also at version 0."""
+        """Return one page. Unlike a real server, this also applies `limit` at version "0"."""
         with self._lock:
             self.lists.append(resource_version if not continue_token else f"continue:{continue_token}")
             self.pages.append(limit)
@@ -168,7 +161,7 @@ class FakeSource(ListWatch):
             return ListPage(items[:limit], str(version), token)
 
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
-        """See ListWatch."""
+        """Open a watch that starts with the history after `resource_version`."""
         with self._lock:
             self.watches.append(resource_version)
             self.timeouts.append(timeout_seconds)
@@ -207,14 +200,14 @@ class FakeSource(ListWatch):
         """Wait in real time until a watch is open.
 
         Raises:
-            TimeoutError: none was opened.
+            TimeoutError: No watch was opened in time.
         """
         with self._lock:
             if not self._lock.wait_for(lambda: bool(self._open), real_timeout):
                 raise TimeoutError("no watch was opened")
 
     def forget(self, watch: FakeWatch) -> None:
-        """A watch was closed by its reader."""
+        """Unregister a closed watch."""
         with self._lock:
             if watch in self._open:
                 self._open.remove(watch)
@@ -232,7 +225,7 @@ class FakeSource(ListWatch):
 
 
 class FakeWatch(Watch):
-    """A watch of a FakeSource."""
+    """An open watch of a `FakeSource`."""
 
     def __init__(self, source: FakeSource) -> None:
         self._source = source
@@ -243,27 +236,27 @@ class FakeWatch(Watch):
         self._ended = False
 
     def push(self, event: WatchEvent) -> None:
-        """Send an item."""
+        """Send an event, or hold it back if the source is on hold."""
         with self._condition:
             (self._held if self._source.held else self._events).append(event)
             self._condition.notify_all()
 
     def flush(self) -> None:
-        """Send what was held."""
+        """Send the events that were held back."""
         with self._condition:
             self._events.extend(self._held)
             self._held.clear()
             self._condition.notify_all()
 
     def end(self, error: Exception | None) -> None:
-        """End it after what was sent; held items are lost."""
+        """End the watch after the events already sent. Events that are held back are lost."""
         with self._condition:
             self._error = error
             self._ended = True
             self._condition.notify_all()
 
     def __iter__(self) -> Iterator[WatchEvent]:
-        """See Watch."""
+        """Yield events until the watch ends."""
         while True:
             with self._condition:
                 while not self._events and not self._ended:
@@ -276,7 +269,7 @@ class FakeWatch(Watch):
             yield event
 
     def close(self) -> None:
-        """See Watch."""
+        """End the watch and discard unread events."""
         with self._condition:
             self._ended = True
             self._error = None

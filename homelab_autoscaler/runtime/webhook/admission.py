@@ -1,4 +1,4 @@
-"""Admission: what the API server asks, and what a handler may answer."""
+"""The request and response types of admission webhooks, and their AdmissionReview encoding."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from homelab_api.meta import JsonObject, KubeObject, abbreviate
 T = TypeVar("T", bound=KubeObject)
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
-_MOST_CAUSES = 100
-"""Beyond these they are only counted: to name one takes far more memory than to send it."""
+_MAX_CAUSES = 100
+"""Beyond this number, errors are only counted. Describing an error takes far more memory than causing it."""
 _MAX_TEXT = 1024
 """Characters of one field path, message or warning in a response. Each may repeat a value from the request."""
 _REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
@@ -24,12 +24,12 @@ _REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
 
 @dataclass(frozen=True, slots=True)
 class FieldCause:
-    """One thing that is wrong with one field.
+    """A problem with one field.
 
     Attributes:
-        path: such as `spec.group` or `spec.volumes[0].name`.
-        message: what is wrong and what would be right.
-        reason: FieldValueInvalid, FieldValueRequired, FieldValueForbidden, FieldValueDuplicate…
+        path: The field, such as `spec.group` or `spec.volumes[0].name`.
+        message: What is wrong and how to fix it.
+        reason: A Kubernetes cause type, such as FieldValueInvalid, FieldValueRequired or FieldValueForbidden.
     """
 
     path: str
@@ -39,17 +39,17 @@ class FieldCause:
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """A handler's answer.
+    """The result of an admission handler.
 
     Attributes:
-        allowed: whether the request goes on.
-        message: why not.
-        causes: fields that are to blame; their texts become part of the message that people see.
-        warnings: shown to people by kubectl even if it is allowed; short ones.
+        allowed: Whether the request is admitted.
+        message: The reason for a denial.
+        causes: The invalid fields. They are appended to the message that the user sees.
+        warnings: Short messages that kubectl prints, even if the request is admitted.
         patch: RFC 6902 operations of a mutating handler.
-        code: HTTP status of a denial; by default 422 with causes, 403 without.
-        reason: machine-readable reason of a denial; by default that of the code. "" leaves it out: then kubectl shows
-            the message as it is, also if there are causes.
+        code: HTTP status of a denial. The default is 422 with causes and 403 without.
+        reason: Machine-readable reason of a denial. The default follows from the code. "" omits it,
+            which makes kubectl print the message unchanged even if there are causes.
     """
 
     allowed: bool
@@ -62,52 +62,52 @@ class Decision:
 
     @property
     def text(self) -> str:
-        """Why not, as people are told: the message and its causes."""
+        """The denial as the user sees it: the message followed by the causes."""
         causes = "; ".join(f"{cause.path}: {cause.message}" for cause in self.causes)
         return ": ".join(part for part in (self.message, causes) if part)
 
 
 def allow(*warnings: str) -> Decision:
-    """Let it pass, with warnings if there are any."""
+    """Admit the request, with optional warnings."""
     return Decision(allowed=True, warnings=warnings)
 
 
 def deny(message: str, *causes: FieldCause, warnings: Sequence[str] = ()) -> Decision:
-    """Refuse it. With causes it looks like a failed schema validation (Invalid, 422), else like Forbidden (403)."""
+    """Deny the request as Invalid (422) if there are causes, and as Forbidden (403) otherwise."""
     return Decision(allowed=False, message=message, causes=causes, warnings=warnings)
 
 
 def mutate(patch: Sequence[JsonObject], *warnings: str) -> Decision:
-    """Let it pass, changed."""
+    """Admit the request and apply a JSON patch to its object."""
     return Decision(allowed=True, patch=patch, warnings=warnings)
 
 
 class NotReadyError(Exception):
-    """The handler cannot judge yet. The server answers 503, so that the configuration's failurePolicy decides."""
+    """The handler cannot decide yet. The server returns 503, so that the webhook's failurePolicy applies."""
 
 
 class MalformedReviewError(ValueError):
-    """The request is no AdmissionReview; the text says what is missing."""
+    """The request body is not a valid AdmissionReview."""
 
 
 @dataclass(frozen=True, slots=True)
 class AdmissionRequest:
-    """The question.
+    """The request of an AdmissionReview.
 
     Attributes:
-        uid: of the question; the answer carries it.
+        uid: Identifies the request. The response must repeat it.
         operation: CREATE, UPDATE, DELETE or CONNECT.
-        kind: of the object, as `group/version.Kind` parts.
-        resource: plural that was asked for.
-        subresource: such as `status`, "" for the object itself.
-        name: of the object; "" on a create with generateName.
+        kind: The object's kind, without group and version.
+        resource: The plural resource name.
+        subresource: For example `status`, or "" for the object itself.
+        name: The object's name, or "" on a create with generateName.
         namespace: "" for cluster-scoped objects.
-        user: name of who asks.
-        groups: of who asks.
-        dry_run: nothing will be stored: side effects are not allowed.
-        object: new state, None on DELETE.
-        old_object: old state, None on CREATE.
-        options: the operation's options.
+        user: The name of the requesting user.
+        groups: The groups of the requesting user.
+        dry_run: If True, nothing is stored and the handler must have no side effects.
+        object: The new object, or None on DELETE.
+        old_object: The existing object, or None on CREATE.
+        options: The options of the operation.
     """
 
     uid: str
@@ -125,20 +125,20 @@ class AdmissionRequest:
     options: JsonObject = field(default_factory=dict)
 
     def decode(self, kind: type[T]) -> T:
-        """The new state as a model.
+        """Parse the new object as `kind`.
 
         Raises:
-            UnreadableObjectError: it is absent or a field has another type; its causes name the fields.
+            UnreadableObjectError: The object is missing or has invalid fields, which are listed in `causes`.
         """
         return _decode(self.object, kind, "object")
 
     def decode_old(self, kind: type[T]) -> T:
-        """The old state as a model. Raises as `decode`."""
+        """Parse the existing object as `kind`. Raises the same error as `decode`."""
         return _decode(self.old_object, kind, "oldObject")
 
 
 class UnreadableObjectError(Exception):
-    """An object does not fit its model. The server turns it into a denial with field paths."""
+    """An object does not match its model. The server returns a denial that lists the invalid fields."""
 
     def __init__(self, message: str, causes: Sequence[FieldCause] = ()) -> None:
         super().__init__(message)
@@ -148,20 +148,20 @@ class UnreadableObjectError(Exception):
 AdmissionHandler: TypeAlias = Callable[[AdmissionRequest], Decision]
 
 
-def _decode(body: JsonObject | None, kind: type[T], what: str) -> T:
+def _decode(body: JsonObject | None, kind: type[T], field_name: str) -> T:
     if body is None:
-        raise UnreadableObjectError(f"the review has no {what}")
+        raise UnreadableObjectError(f"the review has no {field_name}")
     try:
         return kind.from_json(body)
     except ValidationError as error:
-        if error.error_count() > _MOST_CAUSES:
+        if error.error_count() > _MAX_CAUSES:
             raise UnreadableObjectError(f"{kind.resource.kind} has {error.error_count()} unreadable fields") from error
         causes = [FieldCause(field_path(entry["loc"]), entry["msg"]) for entry in error.errors()]
         raise UnreadableObjectError(f"{kind.resource.kind} cannot be read", causes) from error
 
 
 def field_path(location: Sequence[str | int]) -> str:
-    """`spec.volumes[0].name` for ("spec", "volumes", 0, "name")."""
+    """Format a location such as ("spec", "volumes", 0, "name") as `spec.volumes[0].name`."""
     path = ""
     for part in location:
         path += f"[{part}]" if isinstance(part, int) else f".{part}" if path else part
@@ -172,7 +172,7 @@ def read_review(body: bytes) -> AdmissionRequest:
     """Decode an AdmissionReview v1.
 
     Raises:
-        MalformedReviewError: it is none.
+        MalformedReviewError: The body is not a valid AdmissionReview v1.
     """
     try:
         review = orjson.loads(body)
@@ -182,8 +182,8 @@ def read_review(body: bytes) -> AdmissionRequest:
         raise MalformedReviewError("the body is no AdmissionReview")
     if review.get("apiVersion") != API_VERSION:
         version = review.get("apiVersion")
-        shown = abbreviate(version) if isinstance(version, str) else ""
-        raise MalformedReviewError(f'apiVersion "{shown}" is not understood: use {API_VERSION}')
+        short_version = abbreviate(version) if isinstance(version, str) else ""
+        raise MalformedReviewError(f'apiVersion "{short_version}" is not understood: use {API_VERSION}')
     request = review.get("request")
     if not isinstance(request, dict) or not request.get("uid"):
         raise MalformedReviewError("the review has no request with a uid")
@@ -206,8 +206,8 @@ def read_review(body: bytes) -> AdmissionRequest:
 
 
 def write_review(uid: str, decision: Decision) -> bytes:
-    """Encode the answer."""
-    decision = _bounded(decision)
+    """Encode a decision as an AdmissionReview response."""
+    decision = _truncate(decision)
     response: JsonObject = {"uid": uid, "allowed": decision.allowed}
     if decision.warnings:
         response["warnings"] = list(decision.warnings)
@@ -219,13 +219,13 @@ def write_review(uid: str, decision: Decision) -> bytes:
     return orjson.dumps({"apiVersion": API_VERSION, "kind": "AdmissionReview", "response": response})
 
 
-def _bounded(decision: Decision) -> Decision:
+def _truncate(decision: Decision) -> Decision:
     """Limit the number and length of causes and warnings."""
     causes = [
         FieldCause(abbreviate(cause.path, _MAX_TEXT), abbreviate(cause.message, _MAX_TEXT), cause.reason)
-        for cause in decision.causes[:_MOST_CAUSES]
+        for cause in decision.causes[:_MAX_CAUSES]
     ]
-    warnings = [abbreviate(warning, _MAX_TEXT) for warning in decision.warnings[:_MOST_CAUSES]]
+    warnings = [abbreviate(warning, _MAX_TEXT) for warning in decision.warnings[:_MAX_CAUSES]]
     return replace(decision, message=abbreviate(decision.message, _MAX_TEXT), causes=causes, warnings=warnings)
 
 

@@ -1,4 +1,4 @@
-"""WebhookServer: answers admission reviews over TLS."""
+"""The HTTPS server for admission webhooks."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from aiohttp import web
 
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.runtime.http.server import CLIENT_TIMEOUT, HttpServer
-from homelab_autoscaler.runtime.webhook import bulk
+from homelab_autoscaler.runtime.webhook import limits
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
     Decision,
@@ -31,34 +31,34 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.metrics import Metrics
     from homelab_autoscaler.runtime.stop import StopSignal
 
-_LOGGED = 2000
+_MAX_LOGGED_LENGTH = 2000
 _MAX_LARGE_BODIES = 2
 _log = structlog.get_logger("homelab_autoscaler.runtime.webhook")
 
 
 class CertificateSource(Protocol):
-    """Where the serving certificate comes from: `ManagedCertificates` or `MountedCertificates`."""
+    """Provides the serving certificate. Implemented by `ManagedCertificates` and `MountedCertificates`."""
 
     def context(self) -> ssl.SSLContext:
-        """The context for the next connection. Raises CertificateError while there is no usable certificate."""
+        """Return the TLS context for a new connection. Raise CertificateError if there is no certificate."""
         ...
 
     def check(self) -> None:
-        """Raise if there is no certificate that is valid now."""
+        """Raise an error unless there is a currently valid certificate."""
         ...
 
 
 class WebhookServer:
-    """Serves handlers by path. A Runnable for `Manager.add_webhook`.
+    """Routes admission reviews to handlers by path. Pass it to `Manager.add_webhook`.
 
-    It serves on every replica, whoever leads. A handler that raises answers 500, so that the configuration's
-    failurePolicy decides. Nobody is asked who they are, so what anybody can make it hold is bounded: see `bulk`.
+    It runs on every replica, not only on the leader. If a handler raises an exception, the server returns 500, so that
+    the webhook's failurePolicy applies. Clients are not authenticated, so the size of reviews is limited.
 
     Args:
-        address: see parse_address.
-        certificates: of the TLS side; None serves plain HTTP, for tests and for a TLS proxy in front.
-        clock: for latencies.
-        metrics: of the manager.
+        address: `host:port` or `:port`.
+        certificates: None serves plain HTTP, for tests or behind a TLS proxy.
+        clock: Measures latency.
+        metrics: The manager's metrics.
     """
 
     name = "webhooks"
@@ -77,14 +77,14 @@ class WebhookServer:
 
     @property
     def port(self) -> int:
-        """The port it listens on."""
+        """The port that the server listens on."""
         return self._server.port
 
     def register(self, path: str, handler: AdmissionHandler) -> None:
-        """Answer reviews that are posted to `path`.
+        """Handle the reviews that are posted to `path`. Call this before `run`.
 
         Raises:
-            ValueError: the path has no leading slash or is taken.
+            ValueError: The path has no leading slash or is already registered.
         """
         if not path.startswith("/") or path in self._paths:
             raise ValueError(f'"{path}" cannot be the path of a webhook: no leading slash, or taken')
@@ -93,10 +93,11 @@ class WebhookServer:
         self._metrics.webhook_in_flight.labels(path)
 
     def check(self) -> None:
-        """A readiness check: it serves, with a certificate that is valid now.
+        """Readiness check that the server is running with a currently valid certificate.
 
         Raises:
-            RuntimeError: it does not.
+            RuntimeError: The server is not running.
+            CertificateError: There is no valid certificate.
         """
         if not self._serving:
             raise RuntimeError("the webhook server does not serve yet")
@@ -116,12 +117,12 @@ class WebhookServer:
         size = request.content_length
         if size is None:
             raise web.HTTPLengthRequired(text="Content-Length is needed\n")
-        if size > bulk.BODY_LIMIT:
-            raise web.HTTPRequestEntityTooLarge(bulk.BODY_LIMIT, size, text="the review is too large\n")
+        if size > limits.BODY_LIMIT:
+            raise web.HTTPRequestEntityTooLarge(limits.BODY_LIMIT, size, text="the review is too large\n")
         # `request.read()` would keep the body in memory for as long as the connection stays idle afterwards.
         try:
             async with asyncio.timeout(CLIENT_TIMEOUT):
-                if size <= bulk.SMALL_BODY:
+                if size <= limits.SMALL_BODY:
                     return await self._respond(path, handler, await request.content.readexactly(size))
                 # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
                 async with self._large_bodies:
@@ -136,7 +137,7 @@ class WebhookServer:
         in_flight.inc()
         status = 500
         try:
-            if len(body) <= bulk.SMALL_BODY and sum(map(body.count, b"[{,")) <= bulk.FEW_TOKENS:
+            if len(body) <= limits.SMALL_BODY and sum(map(body.count, b"[{,")) <= limits.SMALL_TOKEN_COUNT:
                 status, reply = await asyncio.to_thread(self._decide, path, handler, body)
             else:  # Large reviews have their own thread, so that ordinary reviews do not wait for them.
                 future = self._large_worker.submit(self._decide_large, path, handler, body)
@@ -149,26 +150,26 @@ class WebhookServer:
         return web.Response(status=status, body=reply, content_type=content_type)
 
     def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
-        if bulk.tokens(body) <= bulk.TOKEN_LIMIT:
+        if limits.count_tokens(body) <= limits.TOKEN_LIMIT:
             return self._decide(path, handler, body)
-        # A denial, since an error would let whoever pads an object pass under the failurePolicy Ignore.
-        why = f"the review has more than {bulk.TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
-        _log.info("denied", webhook=path, message=why)
-        return 200, write_review(bulk.leading_uid(body), deny(why))
+        # Deny instead of returning an error. With failurePolicy Ignore, an error would admit a padded object.
+        message = f"the review has more than {limits.TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
+        _log.info("denied", webhook=path, message=message)
+        return 200, write_review(limits.leading_uid(body), deny(message))
 
     def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
         try:
             request = read_review(body)
         except MalformedReviewError as error:
             return 400, f"{error}\n".encode()
-        about = abbreviate(f"{request.namespace}/{request.name}", _LOGGED)
-        log = _log.bind(webhook=path, operation=abbreviate(str(request.operation)), object=about)
+        object_key = abbreviate(f"{request.namespace}/{request.name}", _MAX_LOGGED_LENGTH)
+        log = _log.bind(webhook=path, operation=abbreviate(str(request.operation)), object=object_key)
         try:
             decision = handler(request)
         except UnreadableObjectError as error:
             decision = deny(str(error), *error.causes)
         except NotReadyError as error:
-            log.info("not judged", why=str(error))
+            log.info("webhook handler is not ready", reason=str(error))
             return 503, f"{error}\n".encode()
         except Exception:
             self._metrics.webhook_panics.inc()
@@ -176,5 +177,9 @@ class WebhookServer:
             failed = Decision(allowed=False, message="the webhook handler failed; see the manager's log", code=500)
             return 500, write_review(request.uid, failed)
         if not decision.allowed:
-            log.info("denied", user=abbreviate(str(request.user), _LOGGED), message=decision.text[:_LOGGED])
+            log.info(
+                "denied",
+                user=abbreviate(str(request.user), _MAX_LOGGED_LENGTH),
+                message=decision.text[:_MAX_LOGGED_LENGTH],
+            )
         return 200, write_review(request.uid, decision)

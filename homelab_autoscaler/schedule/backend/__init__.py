@@ -1,1 +1,4 @@
-"""What a ScheduledMachine stands for: a slot of ours (`slot`), or a Machine of Cluster API (`capi`)."""
+"""Backends that provide the machine of a ScheduledMachine: a slot (`slot`) or a Cluster API Machine (`capi`).
+
+Start with `base`, which defines the interface.
+"""

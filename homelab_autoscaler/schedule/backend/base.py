@@ -1,6 +1,7 @@
-"""What the controller asks of a backend. Every call is one small step that can be repeated; none waits.
+"""The interface between the ScheduledMachine controller and its backends.
 
-A backend reads and writes its own objects and never the ScheduledMachine: what has to be kept there it returns.
+Each call is one idempotent step and never waits. A backend does not write the ScheduledMachine's status. It returns the
+values that the controller should store there.
 """
 
 from __future__ import annotations
@@ -21,40 +22,40 @@ if TYPE_CHECKING:
         ScheduledMachine,
     )
     from homelab_api.meta import Condition
-    from homelab_autoscaler.claim.owner_request import OwnerRequest
+    from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
 
-class End(StrEnum):
-    """Why a machine has to leave."""
+class RemovalCause(StrEnum):
+    """Why a machine is removed."""
 
     WINDOW = "window"
-    """Its window closed, or its schedule was switched off."""
+    """The window has closed or the schedule was disabled."""
     KILL_SWITCH = "kill-switch"
-    """At once: no drain."""
+    """Remove the machine immediately, without a drain."""
     DELETION = "deletion"
     """The ScheduledMachine is being deleted."""
 
 
 @dataclass(frozen=True, slots=True)
-class Ending:
-    """How a machine has to leave.
+class RemovalRequest:
+    """The parameters for removing a machine.
 
     Attributes:
-        why: the cause.
-        drain_since: when its drain may begin; the same instant in every pass, whoever makes it.
-        drain_timeout: how long its pods may take from then on; zero for no drain.
+        cause: Why the machine is removed.
+        drain_start: When the drain may start. It stays the same across reconciles and manager restarts.
+        drain_timeout: Maximum duration of the drain. Zero means no drain.
     """
 
-    why: End
-    drain_since: datetime
+    cause: RemovalCause
+    drain_start: datetime
     drain_timeout: timedelta
 
 
 @dataclass(frozen=True, slots=True)
-class Refs:
-    """What is recorded of the machine on its ScheduledMachine; None or empty where there is nothing.
+class MachineRefs:
+    """References to the machine's objects, as stored in the ScheduledMachine's status.
 
-    What may have to be removed is recorded before it is made, so that a change of the spec loses nothing.
+    An object is recorded before it is created, so that it can still be found and deleted after the spec changes.
     """
 
     node: ObjectRef | None = None
@@ -67,89 +68,93 @@ class Refs:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
-    """What a backend finds of a machine.
+class ObservedMachine:
+    """The state of a machine as observed by a backend.
 
     Attributes:
-        child: something of the machine is there.
-        going: it is on its way out.
-        serving: it has a node that may run pods, so that an end gives them time. Else it leaves without grace.
-        held: its owner has it.
-        returning: its owner has just given it back.
-        asked_at: when the schedule asked for the machine that is there; None if it did not.
-        request: what the machine's owner asks for and has not got yet. Of a slot the NodeReclaim tells (`held`).
-        dismissed_at: when somebody ended the machine's claim on purpose, and not its schedule; None if nobody did.
-        refs: as `Refs` says, for the status.
-        conditions: what is to be said of the machine, whatever is done; first of all `MachineReady`.
+        exists: The machine's claim or at least one of its Cluster API objects exists.
+        terminating: The machine is being removed.
+        may_run_pods: The machine has a node that may run pods. Otherwise it is removed without a grace period.
+        reclaimed: The owner has reclaimed the machine.
+        returning: The owner has just returned the machine.
+        requested_at: When the schedule requested the current machine, or None if something else requested it.
+        reclaim_request: An unhandled reclaim request. Always None for slots, which use a NodeReclaim instead.
+        released_at: When a user or the autoscaler deliberately ended the machine's claim, or None.
+        refs: The references to store in the status.
+        conditions: Conditions to report regardless of the action, mainly MachineReady.
     """
 
-    child: bool = False
-    going: bool = False
-    serving: bool = False
-    held: bool = False
+    exists: bool = False
+    terminating: bool = False
+    may_run_pods: bool = False
+    reclaimed: bool = False
     returning: bool = False
-    asked_at: datetime | None = None
-    request: OwnerRequest | None = None
-    dismissed_at: datetime | None = None
-    refs: Refs = field(default_factory=Refs)
+    requested_at: datetime | None = None
+    reclaim_request: ReclaimRequest | None = None
+    released_at: datetime | None = None
+    refs: MachineRefs = field(default_factory=MachineRefs)
     conditions: tuple[Condition, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
-    """What came of a step.
+class BackendResult:
+    """The result of a backend call.
 
     Attributes:
-        done: nothing is left to do of what was asked for.
-        again_at: when to ask again though no event comes; None: an event will tell.
-        conditions: what is to be said beside `Seen.conditions`; of one type these count.
-        refs: if given, they are recorded instead of those of `Seen`, and the next pass follows at once.
-        reclaim: what is to be recorded of the machine's last reclaim; None to leave it as it is.
-        failed: why the step cannot succeed before somebody mends something; "" if it can.
-        reason: the word for that, if there is one of its own.
-        tell_later: nothing is reported now; the pass at `again_at` finds what was done.
+        done: The requested action is complete.
+        requeue_at: When to reconcile again, or None to wait for a watch event.
+        conditions: Conditions to report. They override observed conditions of the same type.
+        refs: References to store instead of the observed ones. The status update triggers the next reconcile.
+        reclaim: The new `status.reclaim`, or None to leave it unchanged.
+        error: A problem that a user must fix before the action can succeed, or "".
+        reason: The reason for `error`, if there is a specific one.
+        defer_status: Skip the status update. The reconcile at `requeue_at` reports the result.
     """
 
     done: bool = True
-    again_at: datetime | None = None
+    requeue_at: datetime | None = None
     conditions: tuple[Condition, ...] = ()
-    refs: Refs | None = None
+    refs: MachineRefs | None = None
     reclaim: ReclaimStatus | None = None
-    failed: str = ""
+    error: str = ""
     reason: MachineReason | None = None
-    tell_later: bool = False
+    defer_status: bool = False
 
 
-class Backend(Protocol):
-    """One kind of machine.
+class ScheduleBackend(Protocol):
+    """Creates, maintains and removes the machine of a ScheduledMachine.
 
-    Every method raises ApiError when the API server refuses or does not answer; the pass is repeated.
+    Every method raises ApiError if a request fails. The reconcile is then retried.
     """
 
-    def look(self, machine: ScheduledMachine, now: datetime) -> Seen:
-        """What is there, from caches and, where something stale would harm, from the API server."""
+    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+        """Return the machine's state. Read from caches, except where stale data would be harmful."""
         ...
 
-    def create(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """Ask for the machine, or go on with that."""
+    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Request the machine, or continue creating it."""
         ...
 
-    def serve(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """Keep what belongs to a machine in its window: its taints, and no cordon of ours."""
+    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Keep the machine's node up to date during its window: apply taints and remove the operator's cordon."""
         ...
 
-    def reclaim(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """Give the machine to its owner, or go on with that; what was asked is recorded before anything is done."""
+    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Start or continue a reclaim. The request is stored in the status before any action is taken."""
         ...
 
-    def hold(self, machine: ScheduledMachine, seen: Seen, now: datetime, *, window: bool) -> Outcome:
-        """Follow a machine that its owner has; `window` says whether the schedule would want it now."""
+    def track_reclaim(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    ) -> BackendResult:
+        """Track a reclaimed machine and return it when due. `window_open` is True if the schedule needs it now."""
         ...
 
-    def end(self, machine: ScheduledMachine, seen: Seen, ending: Ending, now: datetime) -> Outcome:
-        """Bring the machine's removal on; `done` when nothing of it is left that is ours to remove."""
+    def remove(
+        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        """Start or continue removing the machine. The result is `done` when the backend has nothing left to remove."""
         ...
 
-    def forget(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """Take every mark of this ScheduledMachine off what stays; `done` when none is left."""
+    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Remove the ScheduledMachine's annotations and taints from the objects that outlive it."""
         ...

@@ -1,8 +1,8 @@
-"""A ScheduledMachine that names a slot: its machine serves by a claim like everybody else's.
+"""The backend for ScheduledMachines with a `slotRef`. It creates and deletes ordinary NodeClaims.
 
-Whoever asked for the machine, a claim inside the window is what the schedule wants, and at the window's end it ends.
-The power is switched by the slot's own law; nothing here sends a command. Guarantee: a claim of a schedule is made only
-when nothing else has the slot, and only by the ScheduledMachine that the slot follows.
+During a window, any active claim satisfies the schedule, and that claim is deleted when the window closes. The slot
+controller does all power operations. A schedule only creates a claim if the slot is free and follows that schedule. See
+docs/design/schedules.md.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import (
     ANNOTATION_MACHINE_UID,
     ANNOTATION_OUTSIDE_WINDOW,
@@ -24,16 +24,29 @@ from homelab_api.fivespot.v1alpha1 import (
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.attempts import exhausted_until
-from homelab_autoscaler.claim.availability import Cause, SlotFacts, obstacles
-from homelab_autoscaler.claim.create import Request, SlotUnavailableError
-from homelab_autoscaler.claim.ends import end_reason
-from homelab_autoscaler.claim.owner_request import last_handled
-from homelab_autoscaler.lifecycle.node_marks import bars_scale_down, scale_down_patch
-from homelab_autoscaler.lifecycle.scopes import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
-from homelab_autoscaler.reclaim.comeback import counted, due_at, given_back, pause_told, recorded, with_flip
+from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
+from homelab_autoscaler.reclaim.auto_return import (
+    count_return,
+    reset_return_count,
+    return_delayed_condition,
+    slot_reclaim_status,
+    slot_return_time,
+    with_disabled_generation,
+)
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
-from homelab_autoscaler.schedule.backend.base import End, Ending, Outcome, Refs, Seen
-from homelab_autoscaler.schedule.of_slot import followed
+from homelab_autoscaler.schedule.backend.base import (
+    BackendResult,
+    MachineRefs,
+    ObservedMachine,
+    RemovalCause,
+    RemovalRequest,
+)
+from homelab_autoscaler.schedule.slot_schedule import effective_schedule
+from homelab_autoscaler.slot.reclaim_request import last_handled_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,38 +55,38 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.claim.create import ClaimFactory
-    from homelab_autoscaler.lifecycle.node_marks import NodeMarks
-    from homelab_autoscaler.lifecycle.scope import SlotScope
-    from homelab_autoscaler.lifecycle.scopes import CachedScopes
-    from homelab_autoscaler.reclaim.at_work import AtWork
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
     from homelab_autoscaler.runtime import Client, Clock, Lister
-    from homelab_autoscaler.schedule.pace import Pace
     from homelab_autoscaler.schedule.rush import Rush
+    from homelab_autoscaler.schedule.stagger import StartupStagger
     from homelab_autoscaler.settings import Settings
 
-_SOON: Final = timedelta(seconds=1)
-_FIRST_RETRY: Final = timedelta(seconds=10)
-_LAST_RETRY: Final = timedelta(minutes=5)
-_WISHES: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
-"""Ends by which somebody says that the machine is not to serve now."""
-_WISHES_IF_READY: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
-"""The same of the autoscaler: it says so of a machine that it had."""
-_REASONS: Final = {
-    Cause.LEAVING: MachineReason.SLOT_INVALID,
-    Cause.SHARED_NODE: MachineReason.SLOT_INVALID,
-    Cause.TOO_NEW: MachineReason.SLOT_INVALID,
-    Cause.PAUSED: MachineReason.SLOT_PAUSED,
-    Cause.EXHAUSTED: MachineReason.SLOT_EXHAUSTED,
+_REQUEUE_DELAY: Final = timedelta(seconds=1)
+_MIN_BACKOFF: Final = timedelta(seconds=10)
+_MAX_BACKOFF: Final = timedelta(minutes=5)
+_USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
+"""End reasons that mean a user deliberately released the machine."""
+_AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
+"""End reasons that mean the autoscaler deliberately released the machine, if it had become ready."""
+_OBSTACLE_REASONS: Final = {
+    ObstacleKind.DELETING: MachineReason.SLOT_INVALID,
+    ObstacleKind.SHARED_NODE: MachineReason.SLOT_INVALID,
+    ObstacleKind.NEWER_SCHEMA: MachineReason.SLOT_INVALID,
+    ObstacleKind.PAUSED: MachineReason.SLOT_PAUSED,
+    ObstacleKind.EXHAUSTED: MachineReason.SLOT_EXHAUSTED,
 }
-_TAKEN_OVER: Final = frozenset({Cause.ON, Cause.OWED})
-"""No obstacles to a schedule while the machine is on: its claim takes the machine over as it is."""
+_IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+"""Obstacles that a schedule ignores while the machine is on, because its claim takes over the running machine."""
 
 
 class SlotBackend:
-    """See `Backend`.
+    """Provides machines by claiming slots. Implements `ScheduleBackend`.
 
     Args:
-        fault: what makes a slot unfit for any operation; None if nothing does.
+        validate_slot: Returns a condition that describes why a slot is invalid, or None if it is valid.
     """
 
     def __init__(
@@ -82,297 +95,337 @@ class SlotBackend:
         client: Client,
         clock: Clock,
         settings: Settings,
-        scopes: CachedScopes,
+        snapshots: CachedSnapshotReader,
         slots: Lister[Node],
         machines: Lister[ScheduledMachine],
         factory: ClaimFactory,
-        pace: Pace,
+        stagger: StartupStagger,
         rush: Rush,
-        marks: NodeMarks,
-        at_work: AtWork,
-        fault: Callable[[SlotScope], Condition | None],
+        node_patcher: NodeWriter,
+        manual_power_on: ManualPowerOn,
+        validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._client = client
         self._clock = clock
         self._settings = settings
-        self._scopes = scopes
+        self._snapshots = snapshots
         self._slots = slots
         self._machines = machines
         self._factory = factory
-        self._pace = pace
+        self._stagger = stagger
         self._rush = rush
-        self._marks = marks
-        self._at_work = at_work
-        self._fault = fault
+        self._node_patcher = node_patcher
+        self._manual_power_on = manual_power_on
+        self._validate_slot = validate_slot
 
-    def look(self, machine: ScheduledMachine, now: datetime) -> Seen:
-        """See Backend."""
-        scope = self._scope(machine)
-        if scope is None:
-            return Seen(conditions=(_not_found(machine),))
-        taken = self._taken(machine)
-        owner = scope.owner
-        if taken is not None or owner is None or (owner.live and _outside_window(owner)):
-            return Seen(
-                held=scope.held,
-                returning=scope.returning,
-                dismissed_at=None if taken else _dismissed_at(machine, scope, now),
-                conditions=(taken or _machine_ready(False, MachineReason.NO_MACHINE, "no claim wants the machine"),),
+    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+        """Return the state of the slot and its owning claim, from the caches."""
+        snapshot = self._read_slot(machine)
+        if snapshot is None:
+            return ObservedMachine(conditions=(_slot_not_found(machine),))
+        conflict = self._slot_conflict(machine)
+        owning_claim = snapshot.owning_claim
+        if conflict is not None or owning_claim is None or (owning_claim.active and _ignores_schedule(owning_claim)):
+            return ObservedMachine(
+                reclaimed=snapshot.is_reclaimed,
+                returning=snapshot.is_returning,
+                released_at=None if conflict else _released_at(machine, snapshot, now),
+                conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, "no claim wants the machine"),),
             )
-        wanted = owner.wants_machine
-        return Seen(
-            child=True,
-            going=not wanted,
-            serving=wanted and owner.phase is ClaimPhase.READY,
-            held=scope.held,
-            returning=scope.returning,
-            asked_at=owner.spec.requested_at if _is_of(owner, machine) else None,
-            dismissed_at=_dismissed_at(machine, scope, now),
-            refs=_refs(scope, owner) if wanted else Refs(),
-            conditions=(_told(scope, owner),),
+        requested = owning_claim.wants_machine
+        return ObservedMachine(
+            exists=True,
+            terminating=not requested,
+            may_run_pods=requested and owning_claim.phase is ClaimPhase.READY,
+            reclaimed=snapshot.is_reclaimed,
+            returning=snapshot.is_returning,
+            requested_at=owning_claim.spec.requested_at if _was_created_for(owning_claim, machine) else None,
+            released_at=_released_at(machine, snapshot, now),
+            refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
+            conditions=(_claim_condition(snapshot, owning_claim),),
         )
 
-    def create(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """See Backend. A reason to wait is no failure: most of them end by themselves."""
-        del seen
+    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
+        del observed
         read_at = self._clock.monotonic()
-        scope = self._scope(machine)
-        if scope is None:
-            return Outcome(done=False)
-        waits = self._wait(machine, scope, now)
-        if waits is not None:
-            return waits
-        turn = self._pace.turn(machine.uid, now)
-        if turn > now:
-            text = f"boots of schedules begin one after the other: its turn is at {format_time(turn)}"
-            return _waiting(MachineReason.SLOT_BUSY, text, turn)
-        request = Request(
+        snapshot = self._read_slot(machine)
+        if snapshot is None:
+            return BackendResult(done=False)
+        blocked = self._check_claimable(machine, snapshot, now)
+        if blocked is not None:
+            return blocked
+        start_at = self._stagger.reserve(machine.uid, now)
+        if start_at > now:
+            text = f"boots of schedules begin one after the other: its turn is at {format_time(start_at)}"
+            return _waiting(MachineReason.SLOT_BUSY, text, start_at)
+        request = ClaimRequest(
             call=Call.SCHEDULE,
-            max_node_provision_time=scope.group.spec.max_node_provision_time if scope.group else None,
+            max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
             annotations={ANNOTATION_MACHINE_UID: machine.uid},
         )
-        self._rush.claims(scope.key)
+        self._rush.claims(snapshot.key)
         try:
-            claim = self._factory.create(scope.slot, request, read_at=read_at)
-        except SlotUnavailableError as refusal:
-            return _waiting(MachineReason.SLOT_BUSY, str(refusal), now + _SOON)
-        if self._rush.holds_back(scope.key):
-            return Outcome(tell_later=True, again_at=now + _SOON)
-        return Outcome(refs=_refs(scope, claim), conditions=(_told(scope, claim),))
+            claim = self._factory.create(snapshot.slot, request, read_at=read_at)
+        except SlotUnavailableError as error:
+            return _waiting(MachineReason.SLOT_BUSY, str(error), now + _REQUEUE_DELAY)
+        if self._rush.holds_back(snapshot.key):
+            return BackendResult(defer_status=True, requeue_at=now + _REQUEUE_DELAY)
+        return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
 
-    def serve(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """See Backend. The autoscaler leaves a machine alone that its schedule wants."""
-        del seen, now
-        self._bar_scale_down(machine, scheduled=machine.spec.mode is Mode.ALWAYS)
-        return Outcome(reclaim=given_back(machine))
+    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """In mode Always, stop the autoscaler from removing the node. Also record a manual return."""
+        del observed, now
+        self._sync_scale_down_annotation(machine, scheduled=machine.spec.mode is Mode.ALWAYS)
+        return BackendResult(reclaim=reset_return_count(machine))
 
-    def reclaim(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """See Backend. Never asked for: there is no node of its own that a request could stand on."""
-        del machine, seen, now
-        return Outcome()
+    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Do nothing. Reclaim requests for slots are handled through a NodeReclaim."""
+        del machine, observed, now
+        return BackendResult()
 
-    def hold(self, machine: ScheduledMachine, seen: Seen, now: datetime, *, window: bool) -> Outcome:
-        """See Backend. A machine returns by itself where its schedule was enabled again; see `reclaim.comeback`.
+    def track_reclaim(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    ) -> BackendResult:
+        """Record the reclaim, and delete the NodeReclaim when an automatic return is due.
 
-        The return is counted first: it is the NodeReclaim that says that one is due, and it goes with it.
-        A schedule that the slot does not follow takes the machine from nobody.
+        The return is counted before the deletion, because it cannot be detected once the NodeReclaim is gone. A
+        schedule that the slot does not follow never triggers a return.
         """
-        del seen
-        scope = self._scope(machine)
-        reclaim = scope.reclaim if scope is not None else None
-        handled = last_handled(scope.slot) if scope is not None else None
-        if scope is None or reclaim is None or handled is None or not scope.carried_out(reclaim) or reclaim.marked:
-            return Outcome()
-        status = with_flip(machine, recorded(machine, reclaim, handled, now), reclaim.uid)
-        due = due_at(machine, reclaim, status, window=window) if self._taken(machine) is None else None
-        if due is None or now < due:
-            return Outcome(reclaim=status, again_at=due, conditions=(pause_told(due),) if due else ())
-        returning = counted(status, now)
-        if returning is not None:
-            return Outcome(reclaim=returning, again_at=now)
+        del observed
+        snapshot = self._read_slot(machine)
+        reclaim = snapshot.reclaim if snapshot is not None else None
+        handled = last_handled_request(snapshot.slot) if snapshot is not None else None
+        if (
+            snapshot is None
+            or reclaim is None
+            or handled is None
+            or not snapshot.is_reclaim_complete(reclaim)
+            or reclaim.deleting
+        ):
+            return BackendResult()
+        status = with_disabled_generation(machine, slot_reclaim_status(machine, reclaim, handled, now), reclaim.uid)
+        return_at = (
+            slot_return_time(machine, reclaim, status, window_open=window_open)
+            if self._slot_conflict(machine) is None
+            else None
+        )
+        if return_at is None or now < return_at:
+            return BackendResult(
+                reclaim=status,
+                requeue_at=return_at,
+                conditions=(return_delayed_condition(return_at),) if return_at else (),
+            )
+        counted_record = count_return(status, now)
+        if counted_record is not None:
+            return BackendResult(reclaim=counted_record, requeue_at=now)
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            self._at_work.lend(scope.slot, handled)
+            self._manual_power_on.lend_to_schedule(snapshot.slot, handled)
         with suppress(NotFoundError, ConflictError):
             self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
-        return Outcome(reclaim=status)
+        return BackendResult(reclaim=status)
 
-    def end(self, machine: ScheduledMachine, seen: Seen, ending: Ending, now: datetime) -> Outcome:
-        """See Backend. The claim's end is the end of this step: cordon, drain and power follow from it.
+    def remove(
+        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        """Delete the slot's claims. The slot controller then drains the node and powers off the machine.
 
-        A machine that was on before its window opened was switched on by whoever works there, and is left to them. A
-        slot that follows another schedule is not ours to end anything of, whatever the kill switch says.
+        A machine that its owner had powered on before the window opened is reclaimed instead and stays on. If the slot
+        follows another schedule, do nothing, even for the kill switch.
         """
-        del seen, now
-        scope = self._scope(machine) if self._taken(machine) is None else None
-        if scope is not None and ending.why is End.WINDOW and _was_on_before(scope, machine):
-            self._at_work.leave(scope.slot, "the machine was on before its window opened")
-            return Outcome()
-        for claim in scope.claims if scope is not None else ():
-            if _ends(claim, machine, ending.why):
-                self._factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=ending.drain_timeout)
-        return Outcome()
+        del observed, now
+        snapshot = self._read_slot(machine) if self._slot_conflict(machine) is None else None
+        if (
+            snapshot is not None
+            and removal.cause is RemovalCause.WINDOW
+            and _was_powered_on_by_owner(snapshot, machine)
+        ):
+            self._manual_power_on.reclaim_for_owner(snapshot.slot, "the machine was on before its window opened")
+            return BackendResult()
+        for claim in snapshot.claims if snapshot is not None else ():
+            if _should_delete(claim, machine, removal.cause):
+                self._factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=removal.drain_timeout)
+        return BackendResult()
 
-    def forget(self, machine: ScheduledMachine, seen: Seen, now: datetime) -> Outcome:
-        """See Backend."""
-        del seen, now
-        if self._taken(machine) is None:
-            self._bar_scale_down(machine, scheduled=False)
-        return Outcome()
+    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Remove the scale-down protection that the schedule added to the node."""
+        del observed, now
+        if self._slot_conflict(machine) is None:
+            self._sync_scale_down_annotation(machine, scheduled=False)
+        return BackendResult()
 
-    # --- inside -------------------------------------------------------------------------------------------------
-
-    def _scope(self, machine: ScheduledMachine) -> SlotScope | None:
+    def _read_slot(self, machine: ScheduledMachine) -> SlotSnapshot | None:
         assert machine.spec.slot_ref is not None
-        return self._scopes.read(machine.namespace, machine.spec.slot_ref.name)
+        return self._snapshots.read(machine.namespace, machine.spec.slot_ref.name)
 
-    def _taken(self, machine: ScheduledMachine) -> Condition | None:
-        """That the slot follows another ScheduledMachine; None if it is this one's."""
+    def _slot_conflict(self, machine: ScheduledMachine) -> Condition | None:
+        """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
         assert machine.spec.slot_ref is not None
-        rivals = self._machines.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
-        first = followed(rivals)
-        if machine.marked or first is None or first.uid == machine.uid:
+        schedules = self._machines.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
+        effective = effective_schedule(schedules)
+        if machine.deleting or effective is None or effective.uid == machine.uid:
             return None
         text = (
-            f'spec.slotRef.name: slot "{machine.spec.slot_ref.name}" follows ScheduledMachine "{first.name}", which is '
+            f'spec.slotRef.name: slot "{machine.spec.slot_ref.name}" follows ScheduledMachine "{effective.name}", which is '
             "older: delete one of the two"
         )
         return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
-    def _bar_scale_down(self, machine: ScheduledMachine, *, scheduled: bool) -> None:
-        """Bring the node's mark for the autoscaler in step. A refusal hangs nothing up: the mark is told anew."""
-        scope = self._scope(machine)
-        if scope is None or scope.node is None or scope.owner is None or scope.owner.phase is not ClaimPhase.READY:
+    def _sync_scale_down_annotation(self, machine: ScheduledMachine, *, scheduled: bool) -> None:
+        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
+        snapshot = self._read_slot(machine)
+        if (
+            snapshot is None
+            or snapshot.node is None
+            or snapshot.owning_claim is None
+            or snapshot.owning_claim.phase is not ClaimPhase.READY
+        ):
             return
-        wanted = bars_scale_down(scope.owner, scheduled=scheduled)
+        protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
-            self._marks.attempt(scope.node, scale_down_patch(scope.node, wanted=wanted))
+            self._node_patcher.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
-    def _wait(self, machine: ScheduledMachine, scope: SlotScope, now: datetime) -> Outcome | None:
-        """Why the slot cannot be claimed for a schedule now; None if it can."""
-        taken = self._taken(machine)
-        if taken is not None:
-            return Outcome(done=False, conditions=(taken,))
-        fault = self._fault(scope)
-        if fault is not None:
-            return _waiting(MachineReason.SLOT_INVALID, f"slot {scope.slot.name}: {fault.message}", None)
-        named = self._slots.by_index(INDEX_NODE_NAME, scope.slot.spec.kubernetes_node_name)
-        rivals = [slot.name for slot in named if slot.uid != scope.slot.uid]
-        facts = SlotFacts(scope.slot, scope.claims, scope.jobs, scope.node, scope.held and not scope.returning, rivals)
-        on = scope.power is PowerState.ON
-        for obstacle in obstacles(facts, now, self._settings):
-            if on and obstacle.cause in _TAKEN_OVER:
+    def _check_claimable(
+        self, machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime
+    ) -> BackendResult | None:
+        """Return a result that explains why the slot cannot be claimed now, or None if it can."""
+        conflict = self._slot_conflict(machine)
+        if conflict is not None:
+            return BackendResult(done=False, conditions=(conflict,))
+        invalid = self._validate_slot(snapshot)
+        if invalid is not None:
+            return _waiting(MachineReason.SLOT_INVALID, f"slot {snapshot.slot.name}: {invalid.message}", None)
+        same_node = self._slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+        other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
+        state = AvailabilityInput(
+            snapshot.slot,
+            snapshot.claims,
+            snapshot.jobs,
+            snapshot.node,
+            snapshot.is_reclaimed and not snapshot.is_returning,
+            other_slots,
+        )
+        powered_on = snapshot.power is PowerState.ON
+        for obstacle in find_obstacles(state, now, self._settings):
+            if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
                 continue
-            last = scope.slot.status.last_claim
-            again = exhausted_until(last, self._settings) if obstacle.cause is Cause.EXHAUSTED else None
-            reason = _REASONS.get(obstacle.cause, MachineReason.SLOT_BUSY)
-            return _waiting(reason, f"slot {scope.slot.name}: {obstacle.text}", again)
-        return _rest_after_failure(scope.slot, now)
+            last = snapshot.slot.status.last_claim
+            requeue_at = exhausted_until(last, self._settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
+            reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
+            return _waiting(reason, f"slot {snapshot.slot.name}: {obstacle.message}", requeue_at)
+        return _failure_backoff(snapshot.slot, now)
 
 
-def _ends(claim: NodeClaim, machine: ScheduledMachine, why: End) -> bool:
-    """Whether an end of that cause is one of this claim."""
-    match why:
-        case End.KILL_SWITCH:
-            return claim.live
-        case End.DELETION:
-            return claim.wants_machine and _is_of(claim, machine)
-        case End.WINDOW:
-            return claim.wants_machine and not _outside_window(claim)
+def _should_delete(claim: NodeClaim, machine: ScheduledMachine, cause: RemovalCause) -> bool:
+    """Return whether a removal with this cause should delete the claim."""
+    match cause:
+        case RemovalCause.KILL_SWITCH:
+            return claim.active
+        case RemovalCause.DELETION:
+            return claim.wants_machine and _was_created_for(claim, machine)
+        case RemovalCause.WINDOW:
+            return claim.wants_machine and not _ignores_schedule(claim)
 
 
-def _was_on_before(scope: SlotScope, machine: ScheduledMachine) -> bool:
-    """Whether the claim that ends with the window took over an owner's machine as it was: no Job of ours started it.
+def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) -> bool:
+    """Return whether the claim that ends with the window took over a machine that its owner had powered on.
 
-    One that came in the middle of a shutdown took over that debt as well.
+    A claim that took over during a shutdown does not count, because it inherited the pending shutdown.
     """
-    owner = scope.owner
+    owning_claim = snapshot.owning_claim
     return (
-        scope.has_owner
-        and scope.kubelet_speaks
-        and owner is not None
-        and _ends(owner, machine, End.WINDOW)
-        and owner.status.power_requested_at is None
-        and not owner.status.inherited_debt
+        snapshot.has_machine_owner
+        and snapshot.is_kubelet_running
+        and owning_claim is not None
+        and _should_delete(owning_claim, machine, RemovalCause.WINDOW)
+        and owning_claim.status.power_requested_at is None
+        and not owning_claim.status.inherited_debt
     )
 
 
-def _is_of(claim: NodeClaim, machine: ScheduledMachine) -> bool:
-    """Whether the claim was made for this very ScheduledMachine."""
+def _was_created_for(claim: NodeClaim, machine: ScheduledMachine) -> bool:
+    """Return whether the claim was created for this ScheduledMachine."""
     return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == machine.uid
 
 
-def _outside_window(claim: NodeClaim) -> bool:
-    """Whether a person wants the machine whatever its schedule says."""
+def _ignores_schedule(claim: NodeClaim) -> bool:
+    """Return whether the claim is annotated to ignore the schedule."""
     return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
 
 
-def _refs(scope: SlotScope, claim: NodeClaim) -> Refs:
-    node = scope.node
-    known = node is not None and (claim.phase is ClaimPhase.READY or scope.power is PowerState.ON)
-    return Refs(
-        node=ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if known and node else None,
-        provider_id=node.spec.provider_id if known and node else "",
+def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:
+    node = snapshot.node
+    node_is_up = node is not None and (claim.phase is ClaimPhase.READY or snapshot.power is PowerState.ON)
+    return MachineRefs(
+        node=ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if node_is_up and node else None,
+        provider_id=node.spec.provider_id if node_is_up and node else "",
         claim=ClaimRef(name=claim.name, uid=claim.uid, call=claim.spec.call),
     )
 
 
-def _told(scope: SlotScope, owner: NodeClaim) -> Condition:
-    """MachineReady, by the claim that owns the slot."""
-    if not owner.wants_machine:
-        text = f"claim {owner.name} has ended: the machine is drained and switched off"
+def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Condition:
+    """Return the MachineReady condition for the slot's owning claim."""
+    if not owning_claim.wants_machine:
+        text = f"claim {owning_claim.name} has ended: the machine is drained and switched off"
         return _machine_ready(False, MachineReason.NO_MACHINE, text)
-    if owner.phase is not ClaimPhase.READY:
-        return _machine_ready(False, MachineReason.MACHINE_NOT_READY, f"claim {owner.name} is {owner.phase}")
-    if scope.unusable is not None:
-        return _machine_ready(False, MachineReason.NODE_NOT_READY, scope.unusable)
-    return _machine_ready(True, MachineReason.MACHINE_READY, f"claim {owner.name} has it")
+    if owning_claim.phase is not ClaimPhase.READY:
+        return _machine_ready(
+            False, MachineReason.MACHINE_NOT_READY, f"claim {owning_claim.name} is {owning_claim.phase}"
+        )
+    if snapshot.unusable_reason is not None:
+        return _machine_ready(False, MachineReason.NODE_NOT_READY, snapshot.unusable_reason)
+    return _machine_ready(True, MachineReason.MACHINE_READY, f"claim {owning_claim.name} has it")
 
 
-def _dismissed_at(machine: ScheduledMachine, scope: SlotScope, now: datetime) -> datetime | None:
-    """When the claim that the machine served by was ended on purpose, and not for its schedule."""
-    known = machine.status.claim_ref
-    if known is None or machine.status.shutdown_started_at is not None:
+def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
+    """Return when a user or the autoscaler deliberately ended the claim in the status, or None."""
+    claim_ref = machine.status.claim_ref
+    if claim_ref is None or machine.status.shutdown_started_at is not None:
         return None
-    claim = next((claim for claim in scope.claims if claim.uid == known.uid), None)
-    last = scope.slot.status.last_claim
+    claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
+    last = snapshot.slot.status.last_claim
     if claim is not None:
         if claim.wants_machine:
             return None
         reason = claim.status.reason if claim.phase.terminal else end_reason(claim)
-        ready, at = claim.status.ready_at is not None, claim.metadata.deletion_timestamp or claim.status.finished_at
-    elif last is not None and last.uid == known.uid:
-        reason, ready, at = last.reason, last.reached_ready, last.withdrawn_at or last.finished_at
+        was_ready, ended_at = (
+            claim.status.ready_at is not None,
+            claim.metadata.deletion_timestamp or claim.status.finished_at,
+        )
+    elif last is not None and last.uid == claim_ref.uid:
+        reason, was_ready, ended_at = last.reason, last.reached_ready, last.withdrawn_at or last.finished_at
     else:
-        # It went before its boot had begun, and left no trace: nobody but a person does that to such a claim.
-        return now if known.call in {Call.SCHEDULE, Call.MANUAL} else None
-    wished = reason in _WISHES or (ready and reason in _WISHES_IF_READY)
-    return at if wished else None
+        # The claim was deleted before its startup began and left no record. Only users delete Schedule and Manual
+        # claims that early.
+        return now if claim_ref.call in {Call.SCHEDULE, Call.MANUAL} else None
+    deliberate = reason in _USER_RELEASE_REASONS or (was_ready and reason in _AUTOSCALER_RELEASE_REASONS)
+    return ended_at if deliberate else None
 
 
-def _rest_after_failure(slot: Node, now: datetime) -> Outcome | None:
-    """A schedule whose boot has just failed gives the machine time, longer with each failure."""
+def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
+    """Return a waiting result while a schedule's failed startup is in exponential backoff, otherwise None."""
     last = slot.status.last_claim
     if last is None or last.call is not Call.SCHEDULE or last.phase is not ClaimPhase.FAILED or not last.finished_at:
         return None
     if last.reason is Reason.EMERGENCY_RECLAIM:
-        return None  # Its owner ended it, and no boot.
-    rest = min(_FIRST_RETRY * 2 ** min(max(last.attempt - 1, 0), 8), _LAST_RETRY)
-    until = last.finished_at + rest
-    if not now < until <= now + _LAST_RETRY:
+        return None  # A reclaim is not a startup failure.
+    delay = min(_MIN_BACKOFF * 2 ** min(max(last.attempt - 1, 0), 8), _MAX_BACKOFF)
+    retry_at = last.finished_at + delay
+    if not now < retry_at <= now + _MAX_BACKOFF:
         return None
-    text = f"claim {last.name} failed ({last.reason}): the next one follows at {format_time(until)}"
-    return _waiting(MachineReason.MACHINE_CREATION_FAILED, text, until)
+    text = f"claim {last.name} failed ({last.reason}): the next one follows at {format_time(retry_at)}"
+    return _waiting(MachineReason.MACHINE_CREATION_FAILED, text, retry_at)
 
 
-def _not_found(machine: ScheduledMachine) -> Condition:
+def _slot_not_found(machine: ScheduledMachine) -> Condition:
     name = machine.spec.slot_ref.name if machine.spec.slot_ref else ""
     text = f'spec.slotRef.name: "{name}" is no slot in namespace "{machine.namespace}": create it'
     return _machine_ready(False, MachineReason.SLOT_NOT_FOUND, text)
 
 
-def _waiting(reason: MachineReason, text: str, again_at: datetime | None) -> Outcome:
-    return Outcome(done=False, again_at=again_at, conditions=(_machine_ready(False, reason, text),))
+def _waiting(reason: MachineReason, text: str, requeue_at: datetime | None) -> BackendResult:
+    return BackendResult(done=False, requeue_at=requeue_at, conditions=(_machine_ready(False, reason, text),))
 
 
-def _machine_ready(status: bool, reason: MachineReason, text: str) -> Condition:  # noqa: FBT001 - as in `condition`
-    return condition(MachineCondition.MACHINE_READY, status, reason, text)
+def _machine_ready(status: bool, reason: MachineReason, text: str) -> Condition:  # noqa: FBT001 - condition status
+    return new_condition(MachineCondition.MACHINE_READY, status, reason, text)

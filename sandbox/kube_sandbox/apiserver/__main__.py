@@ -1,4 +1,4 @@
-"""`python -m kube_sandbox.apiserver`: the API server alone, without controllers and machines."""
+"""Run the API server without controllers or simulated machines: `python -m kube_sandbox.apiserver`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import orjson
 from kube_sandbox.apiserver.server import ApiServer, ApiServerOptions
 
 
-def _arguments() -> argparse.Namespace:
+def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m kube_sandbox.apiserver",
         description="An embedded Kubernetes API server for one machine: no authentication beyond loopback tokens, "
@@ -61,8 +61,8 @@ async def _run(arguments: argparse.Namespace) -> None:
 
 
 def main() -> int:
-    """Run until a signal; returns the exit status."""
-    arguments = _arguments()
+    """Serve until SIGINT or SIGTERM and return the exit code."""
+    arguments = _parse_arguments()
     try:
         asyncio.run(_run(arguments))
     except (OSError, ValueError) as error:

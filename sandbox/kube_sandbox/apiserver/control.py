@@ -1,16 +1,17 @@
-"""The server's own endpoints under /sandbox: faults in, writes out, the clocks. No part of the Kubernetes API.
+"""Test control endpoints under /sandbox: fault injection, the write log and the clock.
 
-| Request | Does |
-|---|---|
-| `GET /sandbox/faults` | lists the rules with how often each was seen and has struck |
-| `POST /sandbox/faults` | adds a rule, given as JSON with the fields of `Fault`; answers its `id` |
-| `DELETE /sandbox/faults[/ID]` | takes one rule or all of them out |
-| `POST /sandbox/faults/seed` | `{"seed": N}` starts the random sequence again |
-| `POST /sandbox/faults/forget-history` | empties the event log: older watches get 410 |
-| `POST /sandbox/faults/log-size` | `{"size": N}` limits the event log |
-| `GET /sandbox/writes?since=REVISION&user=…&resource=…` | lists committed writes, oldest first |
-| `GET /sandbox/clock` | what the cluster's clocks show: `{"now": INSTANT}` |
-| `POST /sandbox/clock` | `{"now": INSTANT}` sets them; nothing is woken or delayed by it |
+These endpoints are not part of the Kubernetes API.
+
+Endpoints:
+    GET /sandbox/faults: List the faults with their match and hit counts.
+    POST /sandbox/faults: Add a fault, given as JSON with the fields of `Fault`. Returns its `id`.
+    DELETE /sandbox/faults[/ID]: Remove one fault or all faults.
+    POST /sandbox/faults/seed: Reseed the random generator with `{"seed": N}`.
+    POST /sandbox/faults/forget-history: Empty the change log. Watches from older revisions get 410.
+    POST /sandbox/faults/log-size: Limit the change log to `{"size": N}` entries.
+    GET /sandbox/writes?since=REVISION&user=USER&resource=PLURAL: List committed writes, oldest first.
+    GET /sandbox/clock: Return the cluster's time as `{"now": TIMESTAMP}`.
+    POST /sandbox/clock: Set the time to `{"now": TIMESTAMP}`. Running timers are not affected.
 """
 
 from __future__ import annotations
@@ -20,10 +21,10 @@ from typing import TYPE_CHECKING, Any
 
 import orjson
 
+from kube_sandbox.apimachinery.status import bad_request, failure, method_not_allowed, success
 from kube_sandbox.apiserver.faults import Fault, Faults
-from kube_sandbox.apiserver.presentation.answers import answer
-from kube_sandbox.apiserver.semantics.options import integer
-from kube_sandbox.status import bad_request, failure, method_not_allowed, success
+from kube_sandbox.apiserver.handlers.options import parse_integer
+from kube_sandbox.apiserver.presentation.responses import make_response
 
 if TYPE_CHECKING:
     from kube_sandbox.apiserver.request import ApiRequest, ApiResponse
@@ -31,8 +32,8 @@ if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
 
 
-class Control:
-    """Answers requests under /sandbox."""
+class ControlHandler:
+    """Handles requests under /sandbox."""
 
     def __init__(self, faults: Faults, writes: WriteLog, clock: SandboxClock) -> None:
         self._faults = faults
@@ -40,77 +41,77 @@ class Control:
         self._clock = clock
 
     def handle(self, request: ApiRequest, parts: list[str]) -> ApiResponse | None:
-        """The answer; None when there is no such path.
+        """Return the response to a control request, or None if the path is unknown.
 
         Args:
-            request: the request.
-            parts: its path, without the leading `sandbox`.
+            request: The request.
+            parts: The path segments after `sandbox`.
 
         Raises:
-            ApiStatusError: 400 for bodies and parameters that make no sense, 404 for a rule that is not there.
+            ApiStatusError: 400 for an invalid body or parameter, 404 for an unknown fault ID, 405 for a wrong method.
         """
         if parts == ["writes"]:
             if request.method != "GET":
                 raise method_not_allowed()
             return self._list_writes(request)
         if parts == ["clock"]:
-            return self._wall_clock(request)
+            return self._handle_clock(request)
         if parts[:1] != ["faults"]:
             return None
         if len(parts) == 1:
-            return self._rules(request)
+            return self._handle_faults(request)
         if request.method == "DELETE" and len(parts) == 2 and parts[1].isdigit():
             if not self._faults.remove(int(parts[1])):
                 raise failure(404, "NotFound", f"fault {parts[1]} is not in force", {})
-            return answer(success(), 200)
+            return make_response(success(), 200)
         if request.method == "POST" and len(parts) == 2:
-            return self._action(request, parts[1])
+            return self._handle_fault_action(request, parts[1])
         return None
 
-    def _rules(self, request: ApiRequest) -> ApiResponse:
+    def _handle_faults(self, request: ApiRequest) -> ApiResponse:
         if request.method == "GET":
-            return answer({"faults": self._faults.to_json()}, 200)
+            return make_response({"faults": self._faults.to_json()}, 200)
         if request.method == "POST":
             try:
-                fault = Fault.of(_object(request))
+                fault = Fault.from_json(_json_body(request))
             except (ValueError, TypeError) as error:
                 raise bad_request(f"fault: {error}") from None
-            return answer({"id": self._faults.add(fault)}, 201)
+            return make_response({"id": self._faults.add(fault)}, 201)
         if request.method == "DELETE":
             self._faults.clear()
-            return answer(success(), 200)
+            return make_response(success(), 200)
         raise method_not_allowed()
 
-    def _action(self, request: ApiRequest, name: str) -> ApiResponse | None:
+    def _handle_fault_action(self, request: ApiRequest, name: str) -> ApiResponse | None:
         if name == "forget-history":
             self._faults.forget_history()
         elif name == "log-size":
-            self._faults.limit_log(_number(request, "size"))
+            self._faults.limit_log(_integer_field(request, "size"))
         elif name == "seed":
-            self._faults.seed(_number(request, "seed"))
+            self._faults.seed(_integer_field(request, "seed"))
         else:
             return None
-        return answer(success(), 200)
+        return make_response(success(), 200)
 
-    def _wall_clock(self, request: ApiRequest) -> ApiResponse:
+    def _handle_clock(self, request: ApiRequest) -> ApiResponse:
         if request.method == "POST":
-            self._clock.set(_instant(request, "now"))
+            self._clock.set(_timestamp_field(request, "now"))
         elif request.method != "GET":
             raise method_not_allowed()
-        return answer({"now": self._clock.now().isoformat()}, 200)
+        return make_response({"now": self._clock.now().isoformat()}, 200)
 
     def _list_writes(self, request: ApiRequest) -> ApiResponse:
-        writes = self._writes.since(integer(request.parameter("since") or "0"))
+        writes = self._writes.since(parse_integer(request.parameter("since") or "0"))
         user, resource = request.parameter("user"), request.parameter("resource")
-        found = [
+        matching = [
             write.to_json()
             for write in writes
             if (not user or write.user == user) and (not resource or write.resource == resource)
         ]
-        return answer({"writes": found}, 200)
+        return make_response({"writes": matching}, 200)
 
 
-def _object(request: ApiRequest) -> dict[str, Any]:
+def _json_body(request: ApiRequest) -> dict[str, Any]:
     try:
         body = orjson.loads(request.body)
     except orjson.JSONDecodeError as error:
@@ -120,19 +121,19 @@ def _object(request: ApiRequest) -> dict[str, Any]:
     return body
 
 
-def _number(request: ApiRequest, field: str) -> int:
-    value = _object(request).get(field)
+def _integer_field(request: ApiRequest, field: str) -> int:
+    value = _json_body(request).get(field)
     if isinstance(value, bool) or not isinstance(value, int) or value < 0:
         raise bad_request(f"{field} {value!r} must be a whole number, 0 or greater")
     return value
 
 
-def _instant(request: ApiRequest, field: str) -> datetime:
-    value = _object(request).get(field)
+def _timestamp_field(request: ApiRequest, field: str) -> datetime:
+    value = _json_body(request).get(field)
     try:
-        found = datetime.fromisoformat(value) if isinstance(value, str) else None
+        timestamp = datetime.fromisoformat(value) if isinstance(value, str) else None
     except ValueError:
-        found = None
-    if found is None or found.tzinfo is None:
+        timestamp = None
+    if timestamp is None or timestamp.tzinfo is None:
         raise bad_request(f"{field} {value!r} must be an instant with its zone, like 2026-12-24T18:00:00+01:00")
-    return found.astimezone(UTC)
+    return timestamp.astimezone(UTC)

@@ -1,8 +1,8 @@
-"""Fault injection: what a network, a busy API server or a cache can do to a client, on demand and repeatable.
+"""Repeatable fault injection that simulates network failures, an overloaded API server and stale caches.
 
-A fault names the requests that it hits and what happens to them. Given the same seed and the same order of requests the
-same ones are hit. Rules are tried in the order in which they were added; several may hit one request (latency and then
-an error, for example). Latencies are real time, because they stand for the network and not for the cluster.
+A fault selects requests and defines what happens to them. The same seed and the same request order affect the same
+requests. Faults are evaluated in the order they were added, and several can affect one request, for example latency
+followed by an error. Delays use real time instead of the sandbox clock because they model the network.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import orjson
 
+from kube_sandbox.apimachinery.status import ApiStatusError, details_of, failure, stale
 from kube_sandbox.apiserver.request import ApiResponse
-from kube_sandbox.status import ApiStatusError, details_of, failure, stale
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 
-    from kube_sandbox.apiserver.semantics.plane import Call
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.handlers.context import ApiCall
     from kube_sandbox.apiserver.store import Store
-    from kube_sandbox.types import JsonObject
 
 FaultKind = Literal[
     "latency",
@@ -51,31 +51,32 @@ _REASONS = {
     403: "Forbidden",
     401: "Unauthorized",
 }
-_WRITES = {"create", "update", "patch", "delete", "deletecollection"}
+_WRITE_VERBS = {"create", "update", "patch", "delete", "deletecollection"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """One rule.
+    """A fault injection rule.
 
-    What happens (`kind`):
-        latency: the request starts `seconds` later.
-        conflict: 409 as for a stale resourceVersion; nothing is done.
-        too-many-requests: 429 with Retry-After `retry_after`.
-        error: `code` (500, 503, 504 …); nothing is done.
-        drop-reply: the request is carried out, then the connection is closed without an answer.
-        reset: the connection is closed and nothing is done.
-        stale-read: get and list answer as of `revisions` commits ago, as far as the event log reaches.
-        watch-cut: the stream ends after `events` more lines.
-        watch-stall: after `events` lines the stream stays open and silent for `seconds`.
-        watch-expired: after `events` lines the stream ends with a 410 ERROR event.
-        duplicate-event: a line is sent twice.
-        delay-event: a line is held back for `seconds`, and all later ones behind it.
+    A request must match all of the shell patterns `verb`, `resource`, `subresource`, `namespace`, `name`, `user` and
+    `agent`. `resource` is `plural` or `group/plural`.
 
-    Which requests: every given pattern must match (shell patterns). `resource` is `nodes` or `group/plural`.
+    The first `after` matches are skipped. Each later match triggers the fault with `probability`, at most `count`
+    times. For duplicate-event and delay-event a match is a watch event. For all other kinds it is a request.
 
-    How often: the first `after` matches are spared; then each is hit with `probability`, `count` times at most.
-    For duplicate-event and delay-event this counts lines, for everything else requests.
+    Kinds:
+        latency: Delay the request by `seconds`.
+        conflict: Reject a write with 409, as for a stale resourceVersion.
+        too-many-requests: Reject the request with 429 and a Retry-After of `retry_after` seconds.
+        error: Reject the request with the HTTP status `code`.
+        drop-reply: Execute the request, then close the connection without a response.
+        reset: Close the connection without executing the request.
+        stale-read: Serve get and list from `revisions` commits ago, limited by the change log.
+        watch-cut: End the watch after `events` more events.
+        watch-stall: Pause the watch for `seconds` after `events` events. With 0, pause until a fault is removed.
+        watch-expired: End the watch with a 410 ERROR event after `events` events.
+        duplicate-event: Send an event twice.
+        delay-event: Delay an event, and the events behind it, by `seconds`.
     """
 
     kind: FaultKind
@@ -97,10 +98,10 @@ class Fault:
     revisions: int = 1
 
     def __post_init__(self) -> None:
-        """Refuse rules that make no sense.
+        """Validate the fields.
 
         Raises:
-            ValueError: naming the field, its value and what is possible.
+            ValueError: A field has an invalid value.
         """
         if self.kind not in KINDS:
             raise ValueError(f"kind {self.kind!r} is not known: use one of {', '.join(KINDS)}")
@@ -115,11 +116,11 @@ class Fault:
             raise ValueError(f"code {self.code} must be an HTTP error, 400 to 599")
 
     @classmethod
-    def of(cls, body: JsonObject) -> Fault:
-        """Read a rule from JSON.
+    def from_json(cls, body: JsonObject) -> Fault:
+        """Parse a fault from a JSON object.
 
         Raises:
-            ValueError: for unknown fields and values that make no sense.
+            ValueError: A field is unknown, missing or invalid.
         """
         known = {item.name for item in fields(cls)}
         unknown = sorted(set(body) - known)
@@ -132,8 +133,8 @@ class Fault:
                 _check_type(item.name, body[item.name])
         return cls(**body)
 
-    def matches(self, call: Call) -> bool:
-        """Whether the rule is about such a request."""
+    def matches(self, call: ApiCall) -> bool:
+        """Return whether the request matches all patterns of this fault."""
         target = call.target
         resource = call.resource
         return (
@@ -150,120 +151,121 @@ class Fault:
         )
 
 
-_TEXTS = {"kind", "verb", "resource", "subresource", "namespace", "name", "user", "agent", "message"}
+_STRING_FIELDS = {"kind", "verb", "resource", "subresource", "namespace", "name", "user", "agent", "message"}
 
 
 def _check_type(name: str, value: Any) -> None:
-    if name in _TEXTS:
-        right = isinstance(value, str)
+    if name in _STRING_FIELDS:
+        valid = isinstance(value, str)
     elif name in {"probability", "seconds"}:
-        right = isinstance(value, int | float) and not isinstance(value, bool)
+        valid = isinstance(value, int | float) and not isinstance(value, bool)
     else:
-        right = (isinstance(value, int) and not isinstance(value, bool)) or (name == "count" and value is None)
-    if not right:
+        valid = (isinstance(value, int) and not isinstance(value, bool)) or (name == "count" and value is None)
+    if not valid:
         raise ValueError(f"{name} {value!r} has the wrong type")
 
 
-class _Armed:
-    """A rule with its counters."""
+class _ActiveFault:
+    """An installed fault with its match and hit counters."""
 
-    def __init__(self, identity: int, fault: Fault) -> None:
-        self.identity = identity
+    def __init__(self, fault_id: int, fault: Fault) -> None:
+        self.fault_id = fault_id
         self.fault = fault
         self.seen = 0
         self.hits = 0
 
-    def strikes(self, chance: random.Random) -> bool:
-        """Whether this match is hit; counts it."""
+    def should_trigger(self, rng: random.Random) -> bool:
+        """Count a match and return whether it triggers the fault."""
         if self.fault.count is not None and self.hits >= self.fault.count:
             return False
         self.seen += 1
         if self.seen <= self.fault.after:
             return False
-        if self.fault.probability < 1 and chance.random() >= self.fault.probability:
+        if self.fault.probability < 1 and rng.random() >= self.fault.probability:
             return False
         self.hits += 1
         return True
 
 
 class Faults:
-    """The rules in force."""
+    """Holds the active faults and applies them to requests."""
 
     def __init__(self, store: Store, seed: int = 0) -> None:
         self._store = store
-        self._chance = random.Random(seed)  # noqa: S311  (repeatability is the point)
-        self._identities = itertools.count(1)
-        self._armed: list[_Armed] = []
-        self._released = asyncio.Event()
+        self._random = random.Random(seed)  # noqa: S311  (must be repeatable, not secure)
+        self._ids = itertools.count(1)
+        self._active: list[_ActiveFault] = []
+        self._fault_removed = asyncio.Event()
 
     def seed(self, seed: int) -> None:
-        """Start the random sequence again."""
-        self._chance.seed(seed)
+        """Reseed the random generator."""
+        self._random.seed(seed)
 
     def add(self, fault: Fault) -> int:
-        """Put a rule in force; returns its number."""
-        armed = _Armed(next(self._identities), fault)
-        self._armed.append(armed)
-        return armed.identity
+        """Activate a fault and return its ID."""
+        active = _ActiveFault(next(self._ids), fault)
+        self._active.append(active)
+        return active.fault_id
 
-    def remove(self, identity: int) -> bool:
-        """Take a rule out; False when it is not there. Stalled watches go on."""
-        before = len(self._armed)
-        self._armed = [armed for armed in self._armed if armed.identity != identity]
-        self._release()
-        return len(self._armed) != before
+    def remove(self, fault_id: int) -> bool:
+        """Remove a fault and resume stalled watches. Return False if the ID is unknown."""
+        previous_count = len(self._active)
+        self._active = [active for active in self._active if active.fault_id != fault_id]
+        self._resume_stalled_watches()
+        return len(self._active) != previous_count
 
     def clear(self) -> None:
-        """Take all rules out."""
-        self._armed.clear()
-        self._release()
+        """Remove all faults and resume stalled watches."""
+        self._active.clear()
+        self._resume_stalled_watches()
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        """No rule strikes or counts until the end of the block."""
-        armed, self._armed = self._armed, []
+        """Deactivate the current faults for the duration of the block. They do not count matches either."""
+        active, self._active = self._active, []
         try:
             yield
         finally:
-            self._armed = armed + self._armed
+            self._active = active + self._active
 
-    def hits(self, identity: int) -> int:
-        """How often a rule has struck."""
-        return next((armed.hits for armed in self._armed if armed.identity == identity), 0)
+    def hits(self, fault_id: int) -> int:
+        """Return how often a fault has triggered, or 0 if it is not active."""
+        return next((active.hits for active in self._active if active.fault_id == fault_id), 0)
 
     def limit_log(self, size: int) -> None:
-        """Keep only so many changes: watches and snapshots that reach further back get 410."""
+        """Keep only `size` changes in the change log. Watches and lists from older revisions get 410."""
         self._store.log_size = size
 
     def forget_history(self) -> None:
-        """Empty the event log: every watch that starts from an older version gets 410 once."""
+        """Empty the change log, like an etcd compaction. Watches that start from an older revision get 410."""
         self._store.forget_history()
 
     def to_json(self) -> list[JsonObject]:
-        """The rules with their counters."""
+        """Return the active faults with their IDs and counters."""
         return [
-            {"id": armed.identity, "seen": armed.seen, "hits": armed.hits, **asdict(armed.fault)}
-            for armed in self._armed
+            {"id": active.fault_id, "seen": active.seen, "hits": active.hits, **asdict(active.fault)}
+            for active in self._active
         ]
 
-    def _release(self) -> None:
-        self._released.set()
-        self._released = asyncio.Event()
+    def _resume_stalled_watches(self) -> None:
+        self._fault_removed.set()
+        self._fault_removed = asyncio.Event()
 
-    # Requests
+    async def intercept(self, call: ApiCall, proceed: Callable[[], Awaitable[ApiResponse]]) -> ApiResponse:
+        """Apply the matching faults to a request. `proceed` executes the request.
 
-    async def around(self, call: Call, proceed: Callable[[], Awaitable[ApiResponse]]) -> ApiResponse:
-        """Carry a request out, or what the rules make of it."""
-        if not self._armed:
+        Watch faults only affect watches that were opened while at least one fault was active.
+        """
+        if not self._active:
             return await proceed()
         drop = False
-        for armed in list(self._armed):
-            fault = armed.fault
+        for active in list(self._active):
+            fault = active.fault
             if fault.kind in _WATCH_KINDS or fault.kind == "stale-read" or not fault.matches(call):
                 continue
-            if fault.kind == "conflict" and call.verb not in _WRITES:
+            if fault.kind == "conflict" and call.verb not in _WRITE_VERBS:
                 continue
-            if not armed.strikes(self._chance):
+            if not active.should_trigger(self._random):
                 continue
             if fault.kind == "latency":
                 await asyncio.sleep(fault.seconds)
@@ -272,71 +274,71 @@ class Faults:
             elif fault.kind == "reset":
                 return ApiResponse(0, abort=True)
             else:
-                raise _error(call, fault)
+                raise _injected_error(call, fault)
         response = await proceed()
         if drop:
             if response.stream is not None:
                 await _close(response.stream)
             return ApiResponse(0, abort=True)
         if response.stream is not None and call.verb == "watch":
-            response.stream = self._stream(call, response.stream)
+            response.stream = self._wrap_watch(call, response.stream)
         return response
 
-    def read_revision(self, call: Call) -> int | None:
-        """The older revision that a read is answered from; None for the present."""
-        for armed in self._armed:
-            fault = armed.fault
-            if fault.kind == "stale-read" and fault.matches(call) and armed.strikes(self._chance):
+    def read_revision(self, call: ApiCall) -> int | None:
+        """Return the revision that a stale-read fault forces for this read, or None for the latest."""
+        for active in self._active:
+            fault = active.fault
+            if fault.kind == "stale-read" and fault.matches(call) and active.should_trigger(self._random):
                 return max(self._store.revision - fault.revisions, self._store.oldest)
         return None
 
-    # Watches
-
-    async def _stream(self, call: Call, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-        """A watch's lines with what the rules do to them."""
-        ending: list[tuple[_Armed, int]] = []
-        judged: set[int] = set()
+    async def _wrap_watch(self, call: ApiCall, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        """Yield the events of a watch with the watch faults applied."""
+        interruptions: list[tuple[_ActiveFault, int]] = []
+        evaluated_ids: set[int] = set()
         sent = 0
         try:
             async for chunk in stream:
-                if not self._armed:
+                if not self._active:
                     yield chunk
                     sent += chunk.count(b"\n")
                     continue
                 for line in chunk.splitlines(keepends=True):
-                    self._judge(call, judged, ending, sent)
-                    end = await self._before(ending, sent)
-                    if end is not None:
-                        if end:
-                            yield end
+                    self._schedule_interruptions(call, evaluated_ids, interruptions, sent)
+                    final_chunk = await self._apply_interruptions(interruptions, sent)
+                    if final_chunk is not None:
+                        if final_chunk:
+                            yield final_chunk
                         return
-                    copies = await self._copies(call)
+                    copies = await self._apply_event_faults(call)
                     yield line * copies
                     sent += 1
-                self._judge(call, judged, ending, sent)
-                end = await self._before(ending, sent)
-                if end is not None:
-                    if end:
-                        yield end
+                self._schedule_interruptions(call, evaluated_ids, interruptions, sent)
+                final_chunk = await self._apply_interruptions(interruptions, sent)
+                if final_chunk is not None:
+                    if final_chunk:
+                        yield final_chunk
                     return
         finally:
             await _close(stream)
 
-    def _judge(self, call: Call, judged: set[int], ending: list[tuple[_Armed, int]], sent: int) -> None:
-        """Decide once per rule and stream whether the stream's end is in its hands."""
-        for armed in self._armed:
-            fault = armed.fault
-            if armed.identity in judged or fault.kind not in {"watch-cut", "watch-stall", "watch-expired"}:
+    def _schedule_interruptions(
+        self, call: ApiCall, evaluated_ids: set[int], interruptions: list[tuple[_ActiveFault, int]], sent: int
+    ) -> None:
+        """Decide, once per fault and watch, whether the fault interrupts the watch and after how many events."""
+        for active in self._active:
+            fault = active.fault
+            if active.fault_id in evaluated_ids or fault.kind not in {"watch-cut", "watch-stall", "watch-expired"}:
                 continue
-            judged.add(armed.identity)
-            if fault.matches(call) and armed.strikes(self._chance):
-                ending.append((armed, sent + fault.events))
+            evaluated_ids.add(active.fault_id)
+            if fault.matches(call) and active.should_trigger(self._random):
+                interruptions.append((active, sent + fault.events))
 
-    async def _before(self, ending: list[tuple[_Armed, int]], sent: int) -> bytes | None:
-        """What comes instead of the next line: None for nothing, bytes to end the stream with."""
-        for item in list(ending):
-            armed, limit = item
-            fault = armed.fault
+    async def _apply_interruptions(self, interruptions: list[tuple[_ActiveFault, int]], sent: int) -> bytes | None:
+        """Apply the interruptions that are due. Return the final bytes of the watch, or None to continue."""
+        for item in list(interruptions):
+            active, limit = item
+            fault = active.fault
             if sent < limit:
                 continue
             if fault.kind == "watch-cut":
@@ -344,22 +346,23 @@ class Faults:
             if fault.kind == "watch-expired":
                 status = failure(410, "Expired", "too old resource version: injected fault").status
                 return b'{"type":"ERROR","object":' + orjson.dumps(status) + b"}\n"
-            ending.remove(item)
-            released = self._released
+            interruptions.remove(item)
+            fault_removed = self._fault_removed
             try:
                 async with asyncio.timeout(fault.seconds or None):
-                    await released.wait()
+                    await fault_removed.wait()
             except TimeoutError:
                 pass
         return None
 
-    async def _copies(self, call: Call) -> int:
+    async def _apply_event_faults(self, call: ApiCall) -> int:
+        """Apply delay-event faults and return how many times to send the next event."""
         copies = 1
-        for armed in self._armed:
-            fault = armed.fault
+        for active in self._active:
+            fault = active.fault
             if fault.kind not in {"duplicate-event", "delay-event"} or not fault.matches(call):
                 continue
-            if armed.strikes(self._chance):
+            if active.should_trigger(self._random):
                 if fault.kind == "duplicate-event":
                     copies = 2
                 else:
@@ -373,7 +376,7 @@ async def _close(stream: AsyncIterator[bytes]) -> None:
         await close()
 
 
-def _error(call: Call, fault: Fault) -> ApiStatusError:
+def _injected_error(call: ApiCall, fault: Fault) -> ApiStatusError:
     resource = call.resource
     if fault.kind == "conflict":
         return stale(resource.plural, resource.group, call.target.name)

@@ -1,4 +1,4 @@
-"""A request as the server sees it, however it arrived, and what comes back."""
+"""Transport-independent request and response types, and parsing of resource paths."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import unquote
 
-from kube_sandbox.status import bad_request
+from kube_sandbox.apimachinery.status import bad_request
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -14,13 +14,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Who asks.
+    """The identity of a caller.
 
     Attributes:
-        name: for example `system:admin`.
-        groups: all groups, the virtual ones included.
-        uid: empty unless the authenticator knows one.
-        extra: more attributes, as impersonation can set them.
+        name: The user name, for example `system:admin`.
+        groups: All groups, including virtual ones such as `system:authenticated`.
+        uid: The user's UID, or empty if it is unknown.
+        extra: Additional attributes, for example from impersonation headers.
     """
 
     name: str
@@ -35,16 +35,16 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 @dataclass(slots=True)
 class ApiRequest:
-    """One request.
+    """A request to the API server.
 
     Attributes:
-        method: upper case.
-        path: without the query, still percent-encoded.
-        query: each parameter's values in order.
-        headers: lower-case names; repeated headers are joined in `multi`.
-        body: as it came.
-        multi: headers that may be repeated (impersonation), lower-case names.
-        user: set by the transport for calls from inside the process, else by authentication.
+        method: The HTTP method in upper case.
+        path: The percent-encoded path without the query.
+        query: The values of each query parameter, in order.
+        headers: The first value of each header, by lower-case name.
+        body: The raw body.
+        multi_headers: All values of the impersonation headers, by lower-case name.
+        user: The caller of an in-process request. None means that the request must be authenticated.
     """
 
     method: str
@@ -52,26 +52,26 @@ class ApiRequest:
     query: dict[str, list[str]] = field(default_factory=dict)
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
-    multi: Mapping[str, list[str]] = field(default_factory=dict)
+    multi_headers: Mapping[str, list[str]] = field(default_factory=dict)
     user: User | None = None
 
     def parameter(self, name: str, default: str = "") -> str:
-        """The first value of a query parameter."""
+        """Return the first value of a query parameter."""
         values = self.query.get(name)
         return values[0] if values else default
 
 
 @dataclass(slots=True)
 class ApiResponse:
-    """What is sent back.
+    """A response from the API server.
 
     Attributes:
-        status: HTTP status.
-        body: the whole body, unless `stream` is set.
-        content_type: of the body.
-        headers: further headers; a name may occur more than once.
-        stream: chunks of a watch or log, sent as they come; closing it ends the request.
-        abort: close the connection instead of answering (an injected fault).
+        status: The HTTP status code.
+        body: The complete body. Unused if `stream` is set.
+        content_type: The media type of the body.
+        headers: Additional headers. A name may occur more than once.
+        stream: The chunks of a watch or log. Closing the stream ends the request.
+        abort: Close the connection instead of responding. Used for fault injection.
     """
 
     status: int
@@ -82,10 +82,11 @@ class ApiResponse:
     abort: bool = False
 
 
-class Target(NamedTuple):
-    """What a resource path names.
+class RequestTarget(NamedTuple):
+    """The parts of a resource path, similar to `RequestInfo` in k8s.io/apiserver.
 
-    `namespace` is None on paths over all namespaces and for cluster-scoped resources. Empty strings mean absent.
+    `namespace` is None for cluster-scoped resources and for requests across all namespaces. Other absent parts are
+    empty strings.
     """
 
     group: str
@@ -96,11 +97,11 @@ class Target(NamedTuple):
     subresource: str
 
 
-def parse_target(path: str) -> Target | None:
-    """Take a path under /api or /apis apart; None when it does not name a resource.
+def parse_target(path: str) -> RequestTarget | None:
+    """Parse a path under /api or /apis. Return None if it is not a resource path.
 
     Raises:
-        ApiStatusError: 400 for percent-escapes that are no text.
+        ApiStatusError: 400 if the percent-encoding is not valid UTF-8.
     """
     parts = path.strip("/").split("/")
     try:
@@ -108,19 +109,19 @@ def parse_target(path: str) -> Target | None:
     except UnicodeDecodeError:
         raise bad_request("the path is not valid UTF-8") from None
     if parts[0] == "api" and len(parts) >= 3:
-        group, version, rest = "", parts[1], parts[2:]
+        group, version, segments = "", parts[1], parts[2:]
     elif parts[0] == "apis" and len(parts) >= 4:
-        group, version, rest = parts[1], parts[2], parts[3:]
+        group, version, segments = parts[1], parts[2], parts[3:]
     else:
         return None
     namespace: str | None = None
     if (
-        rest[0] == "namespaces"
-        and len(rest) > 2
-        and not (group == "" and rest[2] in {"status", "finalize"} and len(rest) == 3)
+        segments[0] == "namespaces"
+        and len(segments) > 2
+        and not (group == "" and segments[2] in {"status", "finalize"} and len(segments) == 3)
     ):
-        namespace, rest = rest[1], rest[2:]
-    if len(rest) > 3 or "" in rest:
+        namespace, segments = segments[1], segments[2:]
+    if len(segments) > 3 or "" in segments:
         return None
-    rest += [""] * (3 - len(rest))
-    return Target(group, version, namespace, rest[0], rest[1], rest[2])
+    segments += [""] * (3 - len(segments))
+    return RequestTarget(group, version, namespace, segments[0], segments[1], segments[2])

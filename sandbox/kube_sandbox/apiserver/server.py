@@ -1,4 +1,4 @@
-"""The API server as one object: made, started, asked, stopped."""
+"""The `ApiServer` class, which wires all components together, and its options."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ import base64
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from kube_sandbox.apiserver.builtin.kinds import builtin_resources
+from kube_sandbox.apiserver.admission.chain import AdmissionChain
+from kube_sandbox.apiserver.admission.policies import PolicyAdmission
+from kube_sandbox.apiserver.admission.webhooks import WebhookAdmission
+from kube_sandbox.apiserver.auth.authentication import Authenticator, authenticated_user, read_token_file
+from kube_sandbox.apiserver.auth.rbac import Authorizer
+from kube_sandbox.apiserver.auth.service_account_tokens import ServiceAccountTokens
+from kube_sandbox.apiserver.builtin.resources import builtin_resources
 from kube_sandbox.apiserver.faults import Faults
+from kube_sandbox.apiserver.handlers.context import LogProvider, ServerState
 from kube_sandbox.apiserver.pipeline import Pipeline
+from kube_sandbox.apiserver.registry.bootstrap import bootstrap
+from kube_sandbox.apiserver.registry.crds import CrdController
+from kube_sandbox.apiserver.registry.resources import Registry
 from kube_sandbox.apiserver.request import ADMIN, ApiRequest, ApiResponse, User
-from kube_sandbox.apiserver.semantics.admission import Webhooks
-from kube_sandbox.apiserver.semantics.admission_chain import AdmissionChain
-from kube_sandbox.apiserver.semantics.admission_policies import AdmissionPolicies
-from kube_sandbox.apiserver.semantics.bootstrap import bootstrap
-from kube_sandbox.apiserver.semantics.crds import CustomResources
-from kube_sandbox.apiserver.semantics.identity import Authenticator, read_token_file, with_groups
-from kube_sandbox.apiserver.semantics.plane import LogProvider, Plane
-from kube_sandbox.apiserver.semantics.rbac import Authorizer
-from kube_sandbox.apiserver.semantics.resources import Registry
-from kube_sandbox.apiserver.semantics.tokens import ServiceAccountTokens
 from kube_sandbox.apiserver.store import Store
 from kube_sandbox.apiserver.store.journal import Journal
 from kube_sandbox.apiserver.transport.http import HttpServer
@@ -32,23 +32,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from pathlib import Path
 
-    from kube_sandbox.apiserver.semantics.rbac import Attributes
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.auth.rbac import AuthorizationAttributes
 
 
 @dataclass(frozen=True, slots=True)
 class ApiServerOptions:
-    """How a server is set up.
+    """The configuration of an `ApiServer`.
 
     Attributes:
-        rbac: authorise requests; without it everybody may do everything.
-        token_file: static tokens, one `token,user,uid,"groups"` a line.
-        data_dir: where to keep objects across restarts; in memory only when None.
-        log_size: how many changes watches and snapshots can reach back.
-        write_log_size: how many writes the write log keeps.
-        seed: of fault injection.
-        tls: listen with a certificate of its own; by default when there are users, since kubectl sends tokens over
-            TLS only.
+        rbac: Authorize requests with RBAC. If False, every request is allowed.
+        token_file: A static token file with one `token,user,uid,"groups"` entry per line.
+        data_dir: The directory that persists objects across restarts. None keeps them in memory only.
+        log_size: The number of changes kept for watches and for lists at older revisions.
+        write_log_size: The number of entries kept in the write log.
+        seed: The random seed for fault injection.
+        tls: Serve HTTPS with a self-signed certificate. None enables TLS if `rbac` or `token_file` is set, because
+            kubectl sends tokens only over TLS.
     """
 
     rbac: bool = False
@@ -61,9 +61,9 @@ class ApiServerOptions:
 
 
 class ApiServer:
-    """An embedded Kubernetes API server. Belongs to the asyncio loop on which it is used.
+    """An embedded Kubernetes API server. Use each instance from one asyncio event loop only.
 
-    It may be used without being started: `local()` needs no socket.
+    `start()` is only needed for HTTP. A client from `local()` works without it.
     """
 
     def __init__(self, clock: SandboxClock | None = None, options: ApiServerOptions | None = None) -> None:
@@ -71,26 +71,29 @@ class ApiServer:
         self.clock: SandboxClock = clock or SystemSandboxClock()
         store = Store(self.options.log_size)
         self._journal = Journal(self.options.data_dir) if self.options.data_dir else None
-        self._webhooks = Webhooks(store)
+        self._webhooks = WebhookAdmission(store)
         self.writes = WriteLog(self.options.write_log_size)
         registry = Registry()
-        admission = AdmissionChain(AdmissionPolicies(store, registry), self._webhooks)
-        self._plane = Plane(store, registry, self.clock, self.writes, admission)
+        admission = AdmissionChain(PolicyAdmission(store, registry), self._webhooks)
+        self._state = ServerState(store, registry, self.clock, self.writes, admission)
         for resource in builtin_resources():
-            self._plane.registry.add(resource)
+            self._state.registry.add(resource)
         if self._journal is not None:
-            # First of the listeners: what others commit in turn must come after what made them do so.
+            # The journal must be the first listener. Other listeners can commit changes, which must be written after
+            # the change that caused them.
             store.listeners.insert(0, self._journal.append)
             self._journal.load(store)
         self._authorizer = Authorizer(store, enabled=self.options.rbac)
         tokens = read_token_file(self.options.token_file) if self.options.token_file else {}
-        accounts = ServiceAccountTokens(self._plane)
-        self.authenticator = Authenticator(self._authorizer, accounts.user_of, tokens)
+        service_account_tokens = ServiceAccountTokens(self._state)
+        self.authenticator = Authenticator(self._authorizer, service_account_tokens.user_for_token, tokens)
         self.faults = Faults(store, self.options.seed)
-        self._custom = CustomResources(self._plane)
-        self._custom.start()
-        bootstrap(self._plane)
-        self._pipeline = Pipeline(self._plane, self._authorizer, self.authenticator, accounts, self.faults)
+        self._crd_controller = CrdController(self._state)
+        self._crd_controller.start()
+        bootstrap(self._state)
+        self._pipeline = Pipeline(
+            self._state, self._authorizer, self.authenticator, service_account_tokens, self.faults
+        )
         self._http = HttpServer(self.handle, self.clock.now)
         self._certificate = b""
         self._admin_token = self._find_admin_token(tokens)
@@ -98,84 +101,84 @@ class ApiServer:
     def _find_admin_token(self, tokens: dict[str, User]) -> str:
         if not self.options.rbac and not tokens:
             return ""
-        found = [token for token, user in tokens.items() if "system:masters" in user.groups]
-        return found[0] if found else self.authenticator.issue(ADMIN)
+        admin_tokens = [token for token, user in tokens.items() if "system:masters" in user.groups]
+        return admin_tokens[0] if admin_tokens else self.authenticator.issue(ADMIN)
 
     @property
     def store(self) -> Store:
-        """The objects themselves, for tests that look behind the API."""
-        return self._plane.store
+        """The underlying store, for tests that bypass the API."""
+        return self._state.store
 
     @property
     def url(self) -> str:
-        """Where the server listens; empty before it is started."""
+        """The URL of the server, or an empty string before it is started."""
         return self._http.url
 
     @property
     def open_watches(self) -> int:
-        """How many watches are running."""
-        return self._pipeline.watching.open
+        """The number of open watches."""
+        return self._pipeline.watch_handler.open_count
 
-    def on_decision(self, listener: Callable[[User, Attributes, bool], None]) -> None:
-        """Call back for each question that RBAC answers, on the server's loop: who, what, and whether it may be."""
+    def on_decision(self, listener: Callable[[User, AuthorizationAttributes, bool], None]) -> None:
+        """Register a callback for RBAC decisions. It receives (user, attributes, allowed) on the server's loop."""
         self._authorizer.listeners.append(listener)
 
     def set_log_provider(self, provider: LogProvider | None) -> None:
-        """Register who answers `kubectl logs`: gets the Pod, the container's name and the query."""
-        self._plane.log_provider = provider
+        """Set the source of `kubectl logs` output. It receives the Pod, the container name and the query."""
+        self._state.log_provider = provider
 
     async def handle(self, request: ApiRequest) -> ApiResponse:
-        """Answer one request."""
+        """Handle one request."""
         return await self._pipeline.handle(request)
 
     async def start(self, host: str = "127.0.0.1", port: int = 0) -> str:
-        """Listen; returns the URL.
+        """Start listening and return the URL. Port 0 selects a free port.
 
         Raises:
-            OSError: the address is taken or not this machine's.
+            OSError: The address is in use or is not a local address.
         """
-        users = self.options.rbac or self.options.token_file is not None
-        if self.options.tls or (self.options.tls is None and users):
-            # Imported when needed: a server without users starts twice as fast without it.
+        has_users = self.options.rbac or self.options.token_file is not None
+        if self.options.tls or (self.options.tls is None and has_users):
+            # Imported lazily: the cryptography package would double the startup time of a server without TLS.
             from kube_sandbox.apiserver.transport.certificates import self_signed  # noqa: PLC0415
 
-            pair = self_signed(host)
-            self._certificate = pair.certificate
-            return await self._http.start(host, port, pair.context())
+            key_pair = self_signed(host)
+            self._certificate = key_pair.certificate
+            return await self._http.start(host, port, key_pair.context())
         return await self._http.start(host, port)
 
     async def stop(self) -> None:
-        """End watches, close sockets and files. A stopped server cannot be started again."""
-        self._pipeline.watching.close_all()
+        """End all watches and close sockets and files. A stopped server cannot be restarted."""
+        self._pipeline.watch_handler.close_all()
         self.faults.clear()
         await self._http.stop()
         await self._webhooks.close()
         if self._journal is not None:
             self._journal.close()
-        # Closed streams get a turn to leave their loops.
+        # Yield to the event loop so that the closed streams can finish.
         await asyncio.sleep(0)
 
     def local(self, user: str | User = "system:admin", groups: Iterable[str] = ()) -> LocalClient:
-        """A client inside the process, acting as a user.
+        """Return an in-process client that acts as a user.
 
         Args:
-            user: a name, or a User with exactly its groups. `system:admin` may do everything.
-            groups: further groups of a named user. Without any, and unless RBAC is on, they do not matter.
+            user: A user name, or a `User` whose groups are used as given. `system:admin` has all permissions.
+            groups: Additional groups if `user` is a name.
         """
         if isinstance(user, str):
-            user = ADMIN if user == ADMIN.name else with_groups(user, groups)
+            user = ADMIN if user == ADMIN.name else authenticated_user(user, groups)
         return LocalClient(self.handle, user)
 
     def token(self, user: str | User, groups: Iterable[str] = ()) -> str:
-        """A bearer token for a user, valid as long as the process."""
-        return self.authenticator.issue(user if isinstance(user, User) else with_groups(user, groups))
+        """Issue a bearer token for a user. It is valid for the lifetime of the server."""
+        return self.authenticator.issue(user if isinstance(user, User) else authenticated_user(user, groups))
 
     def kubeconfig(self, token: str | None = None, namespace: str = "default") -> JsonObject:
-        """A kubeconfig for this server.
+        """Return a kubeconfig for this server.
 
         Args:
-            token: whose rights to use; the administrator's when None.
-            namespace: of the context.
+            token: The bearer token to use. None selects the administrator's token.
+            namespace: The default namespace of the context.
         """
         token = self._admin_token if token is None else token
         cluster: JsonObject = {"server": self.url}

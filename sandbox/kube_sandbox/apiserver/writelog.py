@@ -1,6 +1,6 @@
-"""The record of every committed write: who changed what, when, under which revision.
+"""An audit log of committed writes, which tests use to check what a program changed.
 
-Tests judge a program by what it wrote. Reads, refused writes, dry runs and writes that changed nothing are not in it.
+Reads, rejected writes, dry runs and no-op writes are not recorded.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from datetime import datetime
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.store import Change, Key
-    from kube_sandbox.types import JsonObject
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,16 +22,17 @@ class Write:
     """One committed write.
 
     Attributes:
-        revision: the resourceVersion that it made.
-        time: sandbox time.
-        user: who asked.
-        agent: the client's User-Agent, up to the first slash.
-        verb: create, update, patch, delete, deletecollection. An eviction is a create with subresource `eviction`.
-        method: the HTTP method.
-        group: API group of the path; empty for core.
-        resource: plural, as in the path.
-        subresource: empty for the object itself.
-        change: what happened to the object.
+        revision: The resourceVersion that the write created.
+        time: The time on the sandbox clock.
+        user: The name of the caller.
+        agent: The client's User-Agent, up to the first slash.
+        verb: create, update, patch, delete or deletecollection. An eviction is a create of subresource `eviction`.
+        method: The HTTP method.
+        group: The API group of the request. Empty for the core group.
+        resource: The plural resource name of the request.
+        subresource: The subresource, or empty for the object itself.
+        key: The namespace and name of the object.
+        change: The resulting change in the store.
     """
 
     revision: int
@@ -48,12 +49,12 @@ class Write:
 
     @property
     def type(self) -> str:
-        """ADDED, MODIFIED or DELETED."""
+        """The event type: ADDED, MODIFIED or DELETED."""
         return self.change.type
 
     @property
     def namespace(self) -> str:
-        """The object's namespace; empty for cluster-scoped ones."""
+        """The object's namespace, or an empty string if it is cluster-scoped."""
         return self.key.namespace
 
     @property
@@ -63,22 +64,22 @@ class Write:
 
     @property
     def before(self) -> JsonObject | None:
-        """The object before the write."""
+        """The object before the write, or None if the write created it."""
         return self.change.previous.load() if self.change.previous else None
 
     @property
     def after(self) -> JsonObject:
-        """The object after the write; for a deletion its last state."""
+        """The object after the write. For a deletion, its last state."""
         return self.change.stored.load()
 
     @property
     def fields(self) -> tuple[str, ...]:
-        """Dotted paths of the fields that differ, without what every write changes by itself."""
+        """The dotted paths of the changed fields, except resourceVersion, generation and managedFields."""
         before = self.before if self.change.previous else {}
-        return tuple(sorted(_differences(before, self.after, "")))
+        return tuple(sorted(_changed_paths(before, self.after, "")))
 
     def to_json(self) -> JsonObject:
-        """As the HTTP endpoint shows it."""
+        """Return the write in the format of GET /sandbox/writes."""
         return {
             "revision": self.revision,
             "time": self.time.isoformat(),
@@ -96,21 +97,21 @@ class Write:
         }
 
 
-_SILENT = {"metadata.resourceVersion", "metadata.managedFields", "metadata.generation"}
+_IGNORED_FIELDS = {"metadata.resourceVersion", "metadata.managedFields", "metadata.generation"}
 
 
-def _differences(old: object, new: object, path: str) -> Iterator[str]:
+def _changed_paths(old: object, new: object, path: str) -> Iterator[str]:
     if isinstance(old, dict) and isinstance(new, dict):
         for key in old.keys() | new.keys():
-            where = f"{path}.{key}" if path else key
-            if where not in _SILENT:
-                yield from _differences(old.get(key), new.get(key), where)
+            child_path = f"{path}.{key}" if path else key
+            if child_path not in _IGNORED_FIELDS:
+                yield from _changed_paths(old.get(key), new.get(key), child_path)
     elif old != new:
         yield path
 
 
 class WriteLog:
-    """The latest writes, oldest first."""
+    """A bounded log of the most recent writes, oldest first."""
 
     def __init__(self, size: int = 10_000) -> None:
         self._writes: deque[Write] = deque(maxlen=size)
@@ -122,32 +123,32 @@ class WriteLog:
 
     @property
     def dropped(self) -> int:
-        """How many older writes the log no longer has; a test that counts should see 0 here."""
+        """The number of old writes that were discarded. Tests that count writes should check that it is 0."""
         return self._total - len(self._writes)
 
     def __iter__(self) -> Iterator[Write]:
         return iter(list(self._writes))
 
     def add(self, write: Write) -> None:
-        """Record a commit."""
+        """Record a write and notify the subscribers."""
         self._writes.append(write)
         self._total += 1
         for subscriber in self._subscribers:
             subscriber(write)
 
     def subscribe(self, callback: Callable[[Write], None]) -> None:
-        """Call back for each further write, on the server's loop, before the writer has its answer."""
+        """Register a callback for future writes. It runs on the server's loop before the response is sent."""
         self._subscribers.append(callback)
 
     def since(self, revision: int) -> list[Write]:
-        """The writes after a revision."""
+        """Return the writes after a revision."""
         return [write for write in self if write.revision > revision]
 
     def by(self, user: str) -> list[Write]:
-        """The writes of one user."""
+        """Return the writes made by a user."""
         return [write for write in self if write.user == user]
 
     def clear(self) -> None:
-        """Forget everything."""
+        """Remove all writes and reset `dropped`."""
         self._writes.clear()
         self._total = 0

@@ -1,1 +1,4 @@
-"""The controllers that a cluster needs to behave like one; each is a client of the API like any other."""
+"""Simplified versions of the kube-controller-manager controllers. Each one is an ordinary API client.
+
+docs/sandbox.md lists the behavior that is left out.
+"""

@@ -1,4 +1,4 @@
-"""The garbage collector: dependents go when all their owners are gone; foreground and orphan deletions are finished."""
+"""The garbage collector, which deletes objects whose owners are gone and completes foreground and orphan deletions."""
 
 from __future__ import annotations
 
@@ -9,59 +9,66 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from kube_sandbox import objects, resources
-from kube_sandbox.client import MERGE_PATCH, ApiClient, unless_gone
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.controllers.discovery import Discovery
-from kube_sandbox.controllers.owner_graph import FOREGROUND, ORPHAN, Entry, Identity, OwnerGraph
-from kube_sandbox.informer import Informer
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.client import MERGE_PATCH, ApiClient, ignore_not_found
+from kube_sandbox.controllers.owner_graph import (
+    FOREGROUND_FINALIZER,
+    ORPHAN_FINALIZER,
+    GraphEntry,
+    ObjectIdentity,
+    OwnerGraph,
+)
+from kube_sandbox.framework.controller import Controller
+from kube_sandbox.framework.discovery import Discovery
+from kube_sandbox.framework.informer import Informer
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject, ResourceInfo
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject, ResourceInfo
+    from kube_sandbox.framework.informer import InformerSet
 
 log = structlog.get_logger(__name__)
 
-_REDISCOVER: Final = 30.0
-_REDISCOVER_AT_MOST: Final = 3600.0
-_UNKNOWN_KIND: Final = 5.0
-_SYNC_SECONDS: Final = 5.0
-_IGNORED: Final = frozenset({"events", "events.events.k8s.io"})
+_DISCOVERY_INTERVAL: Final = 30.0
+_MAX_DISCOVERY_INTERVAL: Final = 3600.0
+_UNKNOWN_KIND_RETRY: Final = 5.0
+_CACHE_SYNC_TIMEOUT: Final = 5.0
+_IGNORED_RESOURCES: Final = frozenset({"events", "events.events.k8s.io"})
 
 
 @dataclass(frozen=True)
-class _Watched:
+class _Monitor:
     informer: Informer
     task: asyncio.Task[None]
 
 
 class GarbageCollector(Controller[str]):
-    """Works on uids. Before every delete the owners are looked up at the server; the graph only says where to look.
+    """Deletes dependents of deleted owners. The queue keys are UIDs.
 
-    Not simulated: owner references across namespaces get no Event; they count as absent, as upstream.
+    The owner graph only identifies candidates. The owners are always checked on the API server before a delete.
+
+    An owner in another namespace counts as missing, as upstream, but no Event is recorded for it.
     """
 
     component = "garbage-collector-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
         self._discovery = Discovery(client)
         self._graph = OwnerGraph()
-        self._watched: dict[ResourceInfo, _Watched] = {}
-        self._complete = asyncio.Event()
+        self._monitors: dict[ResourceInfo, _Monitor] = {}
+        self._graph_synced = asyncio.Event()
         self._rediscover = asyncio.Event()
         self.informer(resources.CRDS).on_change(lambda _, __: self._rediscover.set())
 
     async def background(self) -> None:
-        """Watch every kind that can be listed, watched and deleted, also those that come later."""
-        delay = _REDISCOVER
+        """Watch every resource that supports list, watch and delete, including those that are added later."""
+        delay = _DISCOVERY_INTERVAL
         try:
             while True:
                 # Discovery can lag behind a CRD change, so it is repeated. The backoff keeps simulated hours cheap.
-                delay = _REDISCOVER if self._rediscover.is_set() else min(4 * delay, _REDISCOVER_AT_MOST)
+                delay = _DISCOVERY_INTERVAL if self._rediscover.is_set() else min(4 * delay, _MAX_DISCOVERY_INTERVAL)
                 self._rediscover.clear()
                 await self._discover()
                 with contextlib.suppress(TimeoutError):
@@ -73,174 +80,181 @@ class GarbageCollector(Controller[str]):
                         timer.cancel()
                         wake.cancel()
         finally:
-            for watched in self._watched.values():
-                watched.task.cancel()
+            for monitor in self._monitors.values():
+                monitor.task.cancel()
 
     async def _discover(self) -> None:
         try:
-            found = {info for info in await self._discovery.deletable() if info.group_resource not in _IGNORED}
+            discovered = {
+                info
+                for info in await self._discovery.deletable_resources()
+                if info.group_resource not in _IGNORED_RESOURCES
+            }
         except (ApiStatusError, OSError) as error:
             log.warning("discovery failed", error=str(error))
             self._rediscover.set()
             await self.clock.sleep(1.0)
             return
-        broken = [info for info, watched in self._watched.items() if watched.task.done()]
-        for info in [info for info in self._watched if info not in found or info in broken]:
-            watched = self._watched.pop(info)
-            watched.task.cancel()
-            for obj in watched.informer.items():
-                self._wake(self._graph.remove(objects.uid(obj)))
+        broken = [info for info, monitor in self._monitors.items() if monitor.task.done()]
+        for info in [info for info in self._monitors if info not in discovered or info in broken]:
+            monitor = self._monitors.pop(info)
+            monitor.task.cancel()
+            for obj in monitor.informer.items():
+                self._enqueue(self._graph.remove(objects.uid(obj)))
         started: list[Informer] = []
-        for info in found - set(self._watched):
-            informer = Informer(self.client, self.clock, info, keep=_metadata_only)
-            informer.on_change(self._changed)
+        for info in discovered - set(self._monitors):
+            informer = Informer(self.client, self.clock, info, transform=_metadata_only)
+            informer.on_change(self._object_changed)
             task = asyncio.get_running_loop().create_task(informer.run(), name=f"gc {info.group_resource}")
             task.add_done_callback(self._watch_ended)
-            self._watched[info] = _Watched(informer, task)
+            self._monitors[info] = _Monitor(informer, task)
             started.append(informer)
         if started:
-            # While a kind is not known yet a foreground owner could look as if nothing depended on it.
-            self._complete.clear()
+            # Pause syncs until the new informers have synced. Otherwise an owner in foreground deletion could appear to
+            # have no dependents.
+            self._graph_synced.clear()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_SYNC_SECONDS):
+                async with asyncio.timeout(_CACHE_SYNC_TIMEOUT):
                     for informer in started:
                         await informer.wait_synced()
-        self._complete.set()
+        self._graph_synced.set()
 
     def _watch_ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled():
-            log.error("a kind is not watched any more", watch=task.get_name(), error=repr(task.exception()))
+            log.error("garbage collector watch stopped", watch=task.get_name(), error=repr(task.exception()))
             self._rediscover.set()
 
-    def _changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
+    def _object_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         if new is not None:
-            self._wake(self._graph.put(new))
+            self._enqueue(self._graph.put(new))
         elif old is not None:
-            self._wake(self._graph.remove(objects.uid(old)))
+            self._enqueue(self._graph.remove(objects.uid(old)))
 
-    def _wake(self, uids: set[str]) -> None:
+    def _enqueue(self, uids: set[str]) -> None:
         for uid in uids:
             self.queue.add(uid)
 
     async def sync(self, key: str) -> float | None:
-        """Look at one object: finish its deletion, or delete it if its owners are gone."""
-        await self._complete.wait()
+        """Complete an object's pending deletion, or delete the object if its owners are gone."""
+        await self._graph_synced.wait()
         entry = self._graph.get(key)
         if entry is None:
             return None
         if entry.is_orphaning:
-            await self._orphan(entry)
-        elif entry.in_foreground:
-            await self._foreground(entry)
+            await self._orphan_dependents(entry)
+        elif entry.is_deleting_dependents:
+            await self._process_foreground_deletion(entry)
         elif not entry.deleting and entry.owners:
-            return await self._collect(entry)
+            return await self._delete_if_unowned(entry)
         return None
 
-    async def _orphan(self, entry: Entry) -> None:
+    async def _orphan_dependents(self, entry: GraphEntry) -> None:
         for dependent in self._graph.dependents(entry.identity.uid):
-            await self._drop_owners(dependent.identity, {entry.identity.uid})
-        await self._drop_finalizer(entry.identity, ORPHAN)
+            await self._remove_owner_references(dependent.identity, {entry.identity.uid})
+        await self._remove_finalizer(entry.identity, ORPHAN_FINALIZER)
 
-    async def _foreground(self, entry: Entry) -> None:
+    async def _process_foreground_deletion(self, entry: GraphEntry) -> None:
         blocking = self._graph.blocking(entry.identity.uid)
         if not blocking:
-            await self._drop_finalizer(entry.identity, FOREGROUND)
-        self._wake({dependent.identity.uid for dependent in blocking if not dependent.deleting})
+            await self._remove_finalizer(entry.identity, FOREGROUND_FINALIZER)
+        self._enqueue({dependent.identity.uid for dependent in blocking if not dependent.deleting})
 
-    async def _collect(self, entry: Entry) -> float | None:
-        live = await self._live(entry.identity)
+    async def _delete_if_unowned(self, entry: GraphEntry) -> float | None:
+        live = await self._get_live(entry.identity)
         if live is None or objects.is_deleting(live):
             return None
-        solid: list[JsonObject] = []
+        live_owners: list[JsonObject] = []
         waiting = dangling = 0
         for reference in objects.owners(live):
             try:
-                owner = await self._owner(entry.identity, reference)
+                owner = await self._get_owner(entry.identity, reference)
             except LookupError as error:
-                # A kind that is not served now may be served later; nothing is deleted on a guess.
+                # The kind may be served later. Never delete while the owner's existence is unknown.
                 log.debug("owner of unknown kind", error=str(error))
-                return _UNKNOWN_KIND
+                return _UNKNOWN_KIND_RETRY
             if owner is None:
                 dangling += 1
-            elif objects.is_deleting(owner) and FOREGROUND in objects.finalizers(owner):
+            elif objects.is_deleting(owner) and FOREGROUND_FINALIZER in objects.finalizers(owner):
                 waiting += 1
             else:
-                solid.append(reference)
-        if not objects.owners(live) or (solid and not waiting and not dangling):
+                live_owners.append(reference)
+        if not objects.owners(live) or (live_owners and not waiting and not dangling):
             return None
-        if solid:
-            gone = {str(reference["uid"]) for reference in objects.owners(live)} - {str(ref["uid"]) for ref in solid}
-            await self._drop_owners(entry.identity, gone)
+        if live_owners:
+            stale_uids = {str(reference["uid"]) for reference in objects.owners(live)} - {
+                str(ref["uid"]) for ref in live_owners
+            }
+            await self._remove_owner_references(entry.identity, stale_uids)
             return None
-        await self._delete(entry, live, waiting=waiting > 0)
+        await self._delete(entry, live, owner_is_waiting=waiting > 0)
         return None
 
-    async def _delete(self, entry: Entry, live: JsonObject, *, waiting: bool) -> None:
+    async def _delete(self, entry: GraphEntry, live: JsonObject, *, owner_is_waiting: bool) -> None:
         policy = "Background"
         dependents = self._graph.dependents(entry.identity.uid)
-        if waiting and dependents:
-            if any(dependent.in_foreground for dependent in dependents):
-                await self._unblock(entry.identity)
+        if owner_is_waiting and dependents:
+            if any(dependent.is_deleting_dependents for dependent in dependents):
+                await self._unblock_owners(entry.identity)
                 live = await self.client.get(self._path(entry.identity))
             policy = "Foreground"
-        elif ORPHAN in objects.finalizers(live):
+        elif ORPHAN_FINALIZER in objects.finalizers(live):
             policy = "Orphan"
-        elif FOREGROUND in objects.finalizers(live):
+        elif FOREGROUND_FINALIZER in objects.finalizers(live):
             policy = "Foreground"
         preconditions = {"uid": entry.identity.uid, "resourceVersion": objects.metadata(live)["resourceVersion"]}
         options = {"propagationPolicy": policy, "preconditions": preconditions}
-        await unless_gone(self.client.delete(self._path(entry.identity), options))
+        await ignore_not_found(self.client.delete(self._path(entry.identity), options))
 
-    async def _unblock(self, identity: Identity) -> None:
-        """Break a circle of owners that wait for each other: this one no longer holds its owners."""
-        live = await self._live(identity)
+    async def _unblock_owners(self, identity: ObjectIdentity) -> None:
+        """Clear `blockOwnerDeletion` on an object's owner references, to break a cycle of foreground deletions."""
+        live = await self._get_live(identity)
         if live is None:
             return
         references = [{**reference, "blockOwnerDeletion": False} for reference in objects.owners(live)]
         await self._patch_metadata(identity, live, {"ownerReferences": references})
 
-    async def _owner(self, dependent: Identity, reference: JsonObject) -> JsonObject | None:
+    async def _get_owner(self, dependent: ObjectIdentity, reference: JsonObject) -> JsonObject | None:
         info = await self._discovery.resource(str(reference.get("apiVersion")), str(reference.get("kind")))
         namespace = dependent.namespace if info.namespaced else None
         if info.namespaced and not namespace:
             return None
-        found = await unless_gone(self.client.get(resources.path(info, namespace, str(reference.get("name")))))
-        return found if found is not None and objects.uid(found) == reference.get("uid") else None
+        owner = await ignore_not_found(self.client.get(resources.path(info, namespace, str(reference.get("name")))))
+        return owner if owner is not None and objects.uid(owner) == reference.get("uid") else None
 
-    async def _live(self, identity: Identity) -> JsonObject | None:
-        found = await unless_gone(self.client.get(self._path(identity)))
-        return found if found is not None and objects.uid(found) == identity.uid else None
+    async def _get_live(self, identity: ObjectIdentity) -> JsonObject | None:
+        obj = await ignore_not_found(self.client.get(self._path(identity)))
+        return obj if obj is not None and objects.uid(obj) == identity.uid else None
 
-    def _path(self, identity: Identity) -> str:
-        info = self._discovery.known(identity.api_version, identity.kind)
+    def _path(self, identity: ObjectIdentity) -> str:
+        info = self._discovery.cached_resource(identity.api_version, identity.kind)
         return resources.path(info, identity.namespace, identity.name)
 
-    async def _drop_owners(self, identity: Identity, gone: set[str]) -> None:
-        live = await self._live(identity)
+    async def _remove_owner_references(self, identity: ObjectIdentity, stale_uids: set[str]) -> None:
+        live = await self._get_live(identity)
         if live is None:
             return
-        left = [reference for reference in objects.owners(live) if str(reference.get("uid")) not in gone]
-        if len(left) != len(objects.owners(live)):
-            await self._patch_metadata(identity, live, {"ownerReferences": left or None})
+        remaining = [reference for reference in objects.owners(live) if str(reference.get("uid")) not in stale_uids]
+        if len(remaining) != len(objects.owners(live)):
+            await self._patch_metadata(identity, live, {"ownerReferences": remaining or None})
 
-    async def _drop_finalizer(self, identity: Identity, finalizer: str) -> None:
-        live = await self._live(identity)
+    async def _remove_finalizer(self, identity: ObjectIdentity, finalizer: str) -> None:
+        live = await self._get_live(identity)
         if live is None or finalizer not in objects.finalizers(live):
             return
-        left = [item for item in objects.finalizers(live) if item != finalizer]
-        await self._patch_metadata(identity, live, {"finalizers": left or None})
+        remaining = [item for item in objects.finalizers(live) if item != finalizer]
+        await self._patch_metadata(identity, live, {"finalizers": remaining or None})
 
-    async def _patch_metadata(self, identity: Identity, live: JsonObject, change: JsonObject) -> None:
-        found = objects.metadata(live)
-        body = {"metadata": {"uid": found["uid"], "resourceVersion": found["resourceVersion"], **change}}
-        await unless_gone(self.client.patch(self._path(identity), body, MERGE_PATCH))
+    async def _patch_metadata(self, identity: ObjectIdentity, live: JsonObject, change: JsonObject) -> None:
+        meta = objects.metadata(live)
+        body = {"metadata": {"uid": meta["uid"], "resourceVersion": meta["resourceVersion"], **change}}
+        await ignore_not_found(self.client.patch(self._path(identity), body, MERGE_PATCH))
 
 
 def _metadata_only(obj: JsonObject) -> JsonObject:
     kept = ("name", "namespace", "uid", "resourceVersion", "deletionTimestamp", "finalizers", "ownerReferences")
-    found = objects.metadata(obj)
+    meta = objects.metadata(obj)
     return {
         "apiVersion": obj.get("apiVersion"),
         "kind": obj.get("kind"),
-        "metadata": {field: found[field] for field in kept if field in found},
+        "metadata": {field: meta[field] for field in kept if field in meta},
     }

@@ -1,23 +1,23 @@
-"""The Job controller: makes pods, counts them, ends Jobs. What to do next is computed in `job_plan`."""
+"""The Job controller. It applies the plans that `job_plan` computes: creating and deleting pods and writing status."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal, cast
 
-from kube_sandbox import objects, resources
-from kube_sandbox.client import MERGE_PATCH, STRATEGIC_PATCH, ApiClient, unless_gone
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.client import MERGE_PATCH, STRATEGIC_PATCH, ApiClient, ignore_not_found
 from kube_sandbox.controllers import job_plan
-from kube_sandbox.controllers.controller import Controller
 from kube_sandbox.controllers.job_plan import TRACKING_FINALIZER
-from kube_sandbox.objects import Key
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
-_LOOK_AGAIN: Final = 0.05
+_STALE_CACHE_RETRY: Final = 0.05
 _STATUS_FIELDS: Final = (
     "active",
     "completionTime",
@@ -31,16 +31,15 @@ _STATUS_FIELDS: Final = (
 )
 
 
-class JobController(Controller[Key]):
-    """Jobs with completion mode NonIndexed; an Indexed one is left alone with an Event that says so.
+class JobController(Controller[ObjectKey]):
+    """Runs Jobs with completion mode NonIndexed. An Indexed Job only gets a warning Event.
 
-    Not simulated: pod failure policies, success policies, adoption of pods that match a manual selector.
+    Not simulated: pod failure policies, success policies, and adoption of pods that match a manual selector.
     """
 
     component = "job-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
         self._jobs = self.informer(resources.JOBS)
         self._pods = self.informer(resources.PODS)
@@ -50,9 +49,9 @@ class JobController(Controller[Key]):
     def _job_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         self.queue.add(objects.key(cast("JsonObject", new or old)))
         if new is None and old is not None:
-            # Whatever still carries our finalizer has nobody else who would take it away.
+            # The Job is gone, and no other controller would remove the tracking finalizer from its pods.
             uid = objects.uid(old)
-            for pod in self._pods.where(lambda pod: _owner_uid(pod) == uid):
+            for pod in self._pods.where(lambda pod: _owning_job_uid(pod) == uid):
                 self.queue.add(_pod_key(pod))
 
     def _pod_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
@@ -63,14 +62,14 @@ class JobController(Controller[Key]):
         if new is not None and TRACKING_FINALIZER in objects.finalizers(new):
             self.queue.add(_pod_key(new))
 
-    async def sync(self, key: Key) -> float | None:
-        """One step of one Job, or of one pod that may have lost its Job."""
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Reconcile one Job, or one pod whose Job may have been deleted."""
         namespace, name = key
-        if name.startswith(_POD_PREFIX):
-            await self._release_orphan((namespace, name.removeprefix(_POD_PREFIX)))
+        if name.startswith(_POD_KEY_PREFIX):
+            await self._sync_orphaned_pod((namespace, name.removeprefix(_POD_KEY_PREFIX)))
             return None
         job = self._jobs.get(key)
-        if job is None or not job_plan.is_ours(job):
+        if job is None or not job_plan.is_managed(job):
             return None
         if objects.spec(job).get("completionMode") == "Indexed":
             await self.events.record(
@@ -78,37 +77,37 @@ class JobController(Controller[Key]):
             )
             return None
         uid = objects.uid(job)
-        pods = self._pods.where(lambda pod: _owner_uid(pod) == uid)
+        pods = self._pods.where(lambda pod: _owning_job_uid(pod) == uid)
         plan = job_plan.plan(job, pods, self.clock.now())
-        if plan.create and not await self.is_current(self._jobs, job):
-            return _LOOK_AGAIN
-        await self._carry_out(job, plan)
+        if plan.create and not await self.is_up_to_date(self._jobs, job):
+            return _STALE_CACHE_RETRY
+        await self._apply_plan(job, plan)
         return plan.requeue
 
-    async def _carry_out(self, job: JsonObject, plan: job_plan.Plan) -> None:
-        for made in range(plan.create):
+    async def _apply_plan(self, job: JsonObject, plan: job_plan.JobPlan) -> None:
+        for created in range(plan.create):
             try:
                 await self._create_pod(job)
             except ApiStatusError:
-                await self._note_without(job, plan, plan.create - made)
+                await self._write_status_after_failed_create(job, plan, plan.create - created)
                 raise
-        for pod in plan.withdraw:
-            await self._release(pod)
+        for pod in plan.delete_uncounted:
+            await self._remove_tracking_finalizer(pod)
             await self._delete_pod(job, pod)
         for pod in plan.delete:
             await self._delete_pod(job, pod)
-        if plan.noted is not None:
-            job = await self._store(job, plan.noted)
-        for pod in plan.release:
-            await self._release(pod)
-        if plan.settled is not None:
-            job = await self._store(job, plan.settled)
-        for notice in plan.notices:
-            kind = cast("Literal['Normal', 'Warning']", notice.type)
-            await self.events.record(job, kind, notice.reason, notice.message)
+        if plan.interim_status is not None:
+            job = await self._write_status(job, plan.interim_status)
+        for pod in plan.untrack:
+            await self._remove_tracking_finalizer(pod)
+        if plan.counted_status is not None:
+            job = await self._write_status(job, plan.counted_status)
+        for event in plan.job_events:
+            event_type = cast("Literal['Normal', 'Warning']", event.type)
+            await self.events.record(job, event_type, event.reason, event.message)
 
-    async def _store(self, job: JsonObject, status: JsonObject) -> JsonObject:
-        """Replace the fields of the status that are ours; a stale resourceVersion is refused and computed anew."""
+    async def _write_status(self, job: JsonObject, status: JsonObject) -> JsonObject:
+        """Write the status fields that this controller owns. A stale resourceVersion causes a conflict and a retry."""
         namespace, name = objects.key(job)
         body = {field: status.get(field) for field in _STATUS_FIELDS}
         uncounted = body["uncountedTerminatedPods"] or {}
@@ -120,29 +119,29 @@ class JobController(Controller[Key]):
         except ApiStatusError as error:
             if "cannot set SuccessCriteriaMet" not in str(error):
                 raise
-            # Kubernetes 1.30 keeps that condition for Jobs with a success policy; others end without it.
+            # Kubernetes 1.30 allows this condition only on Jobs with a success policy. Other Jobs finish without it.
             body["conditions"] = [entry for entry in status["conditions"] if entry["type"] != "SuccessCriteriaMet"]
             stored = await self.client.patch(target, patch, MERGE_PATCH)
         self._jobs.observe(stored)
         return stored
 
-    async def _note_without(self, job: JsonObject, plan: job_plan.Plan, missing: int) -> None:
-        """Pods are refused: as upstream the start is noted all the same, so that the Job's deadline runs."""
-        noted = dict(plan.noted or objects.status(job))
-        noted["active"] = max(int(noted.get("active") or 0) - missing, 0) or None
-        if any(noted.get(field) != objects.status(job).get(field) for field in ("active", "startTime", "conditions")):
-            await self._store(job, noted)
+    async def _write_status_after_failed_create(self, job: JsonObject, plan: job_plan.JobPlan, missing: int) -> None:
+        """Write the status after pod creation failed. As upstream, the start time is set so that the deadline runs."""
+        status = dict(plan.interim_status or objects.status(job))
+        status["active"] = max(int(status.get("active") or 0) - missing, 0) or None
+        if any(status.get(field) != objects.status(job).get(field) for field in ("active", "startTime", "conditions")):
+            await self._write_status(job, status)
 
     async def _create_pod(self, job: JsonObject) -> None:
         namespace, name = objects.key(job)
         template = objects.spec(job)["template"]
-        source = objects.metadata(template)
+        template_meta = objects.metadata(template)
         meta: JsonObject = {
             "generateName": f"{name}-",
             "namespace": namespace,
-            "labels": source.get("labels") or {},
-            "annotations": source.get("annotations") or {},
-            "finalizers": [*(source.get("finalizers") or []), TRACKING_FINALIZER],
+            "labels": template_meta.get("labels") or {},
+            "annotations": template_meta.get("annotations") or {},
+            "finalizers": [*(template_meta.get("finalizers") or []), TRACKING_FINALIZER],
             "ownerReferences": [
                 {
                     "apiVersion": "batch/v1",
@@ -166,25 +165,25 @@ class JobController(Controller[Key]):
     async def _delete_pod(self, job: JsonObject, pod: JsonObject) -> None:
         namespace, name = objects.key(pod)
         options = {"preconditions": {"uid": objects.uid(pod)}}
-        answer = await unless_gone(self.client.delete(resources.path(resources.PODS, namespace, name), options))
-        if answer is not None:
-            if answer.get("kind") == "Pod" and objects.finalizers(answer):
-                self._pods.observe(answer)
+        response = await ignore_not_found(self.client.delete(resources.path(resources.PODS, namespace, name), options))
+        if response is not None:
+            if response.get("kind") == "Pod" and objects.finalizers(response):
+                self._pods.observe(response)
             await self.events.record(job, "Normal", "SuccessfulDelete", f"Deleted pod: {name}")
 
-    async def _release(self, pod: JsonObject) -> None:
-        """Take our finalizer away; the uid guards against a pod of the same name made meanwhile."""
+    async def _remove_tracking_finalizer(self, pod: JsonObject) -> None:
+        """Remove the tracking finalizer. The UID protects a newer pod with the same name."""
         namespace, name = objects.key(pod)
         patch = {
             "metadata": {"uid": objects.uid(pod), "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]},
         }
-        stored = await unless_gone(
+        stored = await ignore_not_found(
             self.client.patch(resources.path(resources.PODS, namespace, name), patch, STRATEGIC_PATCH)
         )
         if stored is not None:
             self._pods.observe(stored)
 
-    async def _release_orphan(self, key: Key) -> None:
+    async def _sync_orphaned_pod(self, key: ObjectKey) -> None:
         pod = self._pods.get(key)
         if pod is None or TRACKING_FINALIZER not in objects.finalizers(pod):
             return
@@ -193,23 +192,23 @@ class JobController(Controller[Key]):
             job = self._jobs.get((objects.namespace(pod), str(owner.get("name"))))
             if job is not None and objects.uid(job) == owner.get("uid"):
                 return
-            # The copy may lag behind the pod: only the server's word counts for "there is no such Job".
-            live = await unless_gone(
+            # The Job cache may lag behind the pod cache, so confirm on the API server that the Job is gone.
+            live = await ignore_not_found(
                 self.client.get(resources.path(resources.JOBS, objects.namespace(pod), str(owner.get("name"))))
             )
             if live is not None and objects.uid(live) == owner.get("uid"):
                 return
-        await self._release(pod)
+        await self._remove_tracking_finalizer(pod)
 
 
-_POD_PREFIX: Final = "/pod/"
+_POD_KEY_PREFIX: Final = "/pod/"
 
 
-def _pod_key(pod: JsonObject) -> Key:
-    """Key of a pod in the queue of Jobs: no Job name begins with a slash."""
-    return objects.namespace(pod), _POD_PREFIX + objects.name(pod)
+def _pod_key(pod: JsonObject) -> ObjectKey:
+    """Return the queue key for a pod. It cannot collide with a Job's key, because Job names contain no slash."""
+    return objects.namespace(pod), _POD_KEY_PREFIX + objects.name(pod)
 
 
-def _owner_uid(pod: JsonObject) -> str:
+def _owning_job_uid(pod: JsonObject) -> str:
     owner = objects.controller_of(pod)
     return str(owner["uid"]) if owner is not None and owner.get("kind") == "Job" else ""

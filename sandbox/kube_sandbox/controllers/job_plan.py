@@ -1,9 +1,14 @@
-"""What a Job needs next, computed from the Job, its pods and the time: no client, no clock, no side effects.
+"""Computes the next step for a Job from the Job, its pods and the current time, without side effects.
 
-The order of the real controller is kept, because people watch it and because the API server guards the status
-(Complete needs SuccessCriteriaMet, Failed needs FailureTarget, no active pods): pods are made or deleted; what ended is
-first noted in `uncountedTerminatedPods` together with the interim condition; then the tracking finalizers leave;
-then the counters move and, once no pod terminates any more, the final condition is set.
+The steps follow the order of the real controller:
+
+1. Create or delete pods.
+2. Record finished pods in `uncountedTerminatedPods`, along with the interim condition.
+3. Remove the tracking finalizers from those pods.
+4. Update the counters, and set the final condition once no pod is terminating.
+
+The order matters because clients observe it and the API server validates it. Complete requires SuccessCriteriaMet,
+Failed requires FailureTarget, and both require that no pod is active.
 """
 
 from __future__ import annotations
@@ -12,21 +17,21 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 TRACKING_FINALIZER: Final = "batch.kubernetes.io/job-tracking"
 CONTROLLER_NAME: Final = "kubernetes.io/job-controller"
-_FIRST_BACKOFF: Final = 10.0
-_LONGEST_BACKOFF: Final = 600.0
-_REACHED: Final = ("CompletionsReached", "Reached expected number of succeeded pods")
+_INITIAL_BACKOFF: Final = 10.0
+_MAX_BACKOFF: Final = 600.0
+_COMPLETIONS_REACHED: Final = ("CompletionsReached", "Reached expected number of succeeded pods")
 
 
 @dataclass(frozen=True, slots=True)
-class Notice:
-    """An Event that the step is worth."""
+class JobEvent:
+    """An Event to record for a Job."""
 
     type: str
     reason: str
@@ -34,52 +39,53 @@ class Notice:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
-    """One step for a Job.
+class JobPlan:
+    """The actions for one sync of a Job.
 
     Attributes:
-        create: How many pods to make.
-        withdraw: Pods to delete that do not count as failures (suspension, too many): their finalizer goes first.
-        delete: Pods to delete because the Job has failed; they count.
-        release: Pods whose tracking finalizer goes once `noted` is stored.
-        noted: The status that is stored before finalizers leave, None if it is stored already.
-        settled: The status after counting, None if it is stored already.
-        requeue: Seconds after which to look again without an event.
-        notices: Events to record.
+        create: The number of pods to create.
+        delete_uncounted: Surplus pods and pods of a suspended Job. Their finalizer is removed before they are deleted,
+            so they do not count as failures.
+        delete: Pods to delete because the Job has failed. They count as failures.
+        untrack: Pods whose tracking finalizer is removed after `interim_status` is written.
+        interim_status: The status to write before removing finalizers, or None if it is unchanged.
+        counted_status: The status to write after removing finalizers, or None if it is unchanged.
+        requeue: Seconds after which to sync again, or None.
+        job_events: The Events to record.
     """
 
     create: int = 0
-    withdraw: tuple[JsonObject, ...] = ()
+    delete_uncounted: tuple[JsonObject, ...] = ()
     delete: tuple[JsonObject, ...] = ()
-    release: tuple[JsonObject, ...] = ()
-    noted: JsonObject | None = None
-    settled: JsonObject | None = None
+    untrack: tuple[JsonObject, ...] = ()
+    interim_status: JsonObject | None = None
+    counted_status: JsonObject | None = None
     requeue: float | None = None
-    notices: tuple[Notice, ...] = ()
+    job_events: tuple[JobEvent, ...] = ()
 
 
 def is_finished(job: JsonObject) -> bool:
-    """Complete or Failed: final, whatever happens to the pods."""
+    """Return whether the Job is Complete or Failed. Both conditions are final."""
     return objects.condition_is(job, "Complete") or objects.condition_is(job, "Failed")
 
 
-def is_ours(job: JsonObject) -> bool:
-    """False when `spec.managedBy` gives the Job to another controller."""
+def is_managed(job: JsonObject) -> bool:
+    """Return whether this controller manages the Job, according to `spec.managedBy`."""
     return objects.spec(job).get("managedBy") in (None, "", CONTROLLER_NAME)
 
 
 def finished_at(job: JsonObject) -> datetime | None:
-    """When the Job became Complete or Failed."""
-    for kind in ("Complete", "Failed"):
-        found = objects.condition(job, kind)
-        if found and found.get("status") == "True":
-            return objects.parse_time(found.get("lastTransitionTime"))
+    """Return when the Job became Complete or Failed, or None if it has not finished."""
+    for condition_type in ("Complete", "Failed"):
+        condition = objects.condition(job, condition_type)
+        if condition and condition.get("status") == "True":
+            return objects.parse_time(condition.get("lastTransitionTime"))
     return None
 
 
 @dataclass
-class _Tally:
-    """The pods of a Job by what they mean for it."""
+class _PodGroups:
+    """A Job's pods by state. `tracked` pods still have the tracking finalizer, and may be in any state."""
 
     active: list[JsonObject] = field(default_factory=list)
     terminating: list[JsonObject] = field(default_factory=list)
@@ -90,44 +96,44 @@ class _Tally:
         return sum(objects.condition_is(pod, "Ready") for pod in self.active)
 
 
-def plan(job: JsonObject, pods: list[JsonObject], now: datetime) -> Plan:
-    """The next step of an unfinished Job of ours; see the module for the order.
+def plan(job: JsonObject, pods: list[JsonObject], now: datetime) -> JobPlan:
+    """Return the next actions for a Job. A finished Job only needs its pods' finalizers removed.
 
     Args:
-        job: The Job as last seen.
-        pods: The pods that it controls (by owner uid).
-        now: The present, for start, deadline and retry times.
+        job: The Job.
+        pods: The pods that the Job controls.
+        now: The current time, used for the start time, the deadline and the backoff.
     """
-    tally = _sort(pods)
+    groups = _group_pods(pods)
     if is_finished(job):
-        return Plan(release=tuple(tally.tracked))
-    return _Step(job, tally, pods, now).plan()
+        return JobPlan(untrack=tuple(groups.tracked))
+    return _Planner(job, groups, pods, now).plan()
 
 
-def _sort(pods: list[JsonObject]) -> _Tally:
-    tally = _Tally()
+def _group_pods(pods: list[JsonObject]) -> _PodGroups:
+    groups = _PodGroups()
     for pod in sorted(pods, key=objects.key):
         if TRACKING_FINALIZER in objects.finalizers(pod):
-            tally.tracked.append(pod)
+            groups.tracked.append(pod)
         if objects.is_finished_pod(pod):
             continue
-        (tally.terminating if objects.is_deleting(pod) else tally.active).append(pod)
-    return tally
+        (groups.terminating if objects.is_deleting(pod) else groups.active).append(pod)
+    return groups
 
 
-class _Step:
-    """Working state of one `plan` call."""
+class _Planner:
+    """The working state of one `plan` call."""
 
-    def __init__(self, job: JsonObject, tally: _Tally, pods: list[JsonObject], now: datetime) -> None:
+    def __init__(self, job: JsonObject, groups: _PodGroups, pods: list[JsonObject], now: datetime) -> None:
         self.job = job
         self.spec = objects.spec(job)
         self.old = objects.status(job)
-        self.tally = tally
+        self.groups = groups
         self.pods = pods
         self.now = now
-        self.stamp = objects.stamp(now)
+        self.timestamp = objects.format_time(now)
         self.conditions: list[JsonObject] = list(self.old.get("conditions") or [])
-        self.notices: list[Notice] = []
+        self.job_events: list[JobEvent] = []
         self.requeue: float | None = None
         self.start: str | None = self.old.get("startTime")
         self.suspended = bool(self.spec.get("suspend"))
@@ -135,74 +141,74 @@ class _Step:
         self.succeeded_uids: list[str] = list(uncounted.get("succeeded") or [])
         self.failed_uids: list[str] = list(uncounted.get("failed") or [])
 
-    def plan(self) -> Plan:
-        self._suspension()
+    def plan(self) -> JobPlan:
+        self._sync_suspended_condition()
         if self.start is None and not self.suspended:
-            self.start = self.stamp
-        self._count_ended()
-        verdict = self._verdict()
-        create, withdraw, delete = 0, (), ()  # type: int, tuple[JsonObject, ...], tuple[JsonObject, ...]
-        if verdict is not None and verdict["type"] == "FailureTarget":
-            delete = tuple(self.tally.active)
+            self.start = self.timestamp
+        self._record_finished_pods()
+        outcome = self._interim_condition()
+        create, delete_uncounted, delete = 0, (), ()  # type: int, tuple[JsonObject, ...], tuple[JsonObject, ...]
+        if outcome is not None and outcome["type"] == "FailureTarget":
+            delete = tuple(self.groups.active)
             self._count_as_failed(delete)
-        elif verdict is not None or objects.is_deleting(self.job):
+        elif outcome is not None or objects.is_deleting(self.job):
             pass
         elif self.suspended:
-            withdraw = tuple(self.tally.active)
+            delete_uncounted = tuple(self.groups.active)
         else:
-            create, withdraw = self._pods_to_change()
-        gone = {objects.uid(pod) for pod in (*withdraw, *delete)}
-        active = [pod for pod in self.tally.active if objects.uid(pod) not in gone]
-        terminating = len(self.tally.terminating) + len(gone)
+            create, delete_uncounted = self._pods_to_change()
+        deleted_uids = {objects.uid(pod) for pod in (*delete_uncounted, *delete)}
+        active = [pod for pod in self.groups.active if objects.uid(pod) not in deleted_uids]
+        terminating = len(self.groups.terminating) + len(deleted_uids)
         counted = {*self.succeeded_uids, *self.failed_uids}
-        release = tuple(
-            pod for pod in self.tally.tracked if objects.uid(pod) in counted or objects.is_deleting(self.job)
+        untrack = tuple(
+            pod for pod in self.groups.tracked if objects.uid(pod) in counted or objects.is_deleting(self.job)
         )
-        noted = self._status(active, terminating, create)
-        settled = self._settled(noted, verdict)
-        return Plan(
+        interim_status = self._interim_status(active, terminating, create)
+        counted_status = self._counted_status(interim_status, outcome)
+        return JobPlan(
             create=create,
-            withdraw=withdraw,
+            delete_uncounted=delete_uncounted,
             delete=delete,
-            release=release,
-            noted=None if _same(noted, self.old) else noted,
-            settled=None if _same(settled, noted) else settled,
+            untrack=untrack,
+            interim_status=None if _same_status(interim_status, self.old) else interim_status,
+            counted_status=None if _same_status(counted_status, interim_status) else counted_status,
             requeue=self.requeue,
-            notices=tuple(self.notices),
+            job_events=tuple(self.job_events),
         )
 
-    def _suspension(self) -> None:
-        """Condition Suspended follows spec.suspend; a Job that never was suspended carries none (as upstream)."""
-        shown = objects.condition_is(self.job, "Suspended")
+    def _sync_suspended_condition(self) -> None:
+        """Sync the Suspended condition with `spec.suspend`. As upstream, a Job that was never suspended has none."""
+        has_condition = objects.condition_is(self.job, "Suspended")
         if self.suspended:
-            # The deadline does not run while suspended, and a resumed Job starts its clock anew.
+            # The deadline does not run while the Job is suspended, and it restarts on resume.
             self.start = None
-            if not shown:
-                self._set("Suspended", "True", "JobSuspended", "Job suspended")
-                self.notices.append(Notice("Normal", "Suspended", "Job suspended"))
-        elif shown:
-            self._set("Suspended", "False", "JobResumed", "Job resumed")
-            self.notices.append(Notice("Normal", "Resumed", "Job resumed"))
-            self.start = self.stamp
+            if not has_condition:
+                self._set_condition("Suspended", "True", "JobSuspended", "Job suspended")
+                self.job_events.append(JobEvent("Normal", "Suspended", "Job suspended"))
+        elif has_condition:
+            self._set_condition("Suspended", "False", "JobResumed", "Job resumed")
+            self.job_events.append(JobEvent("Normal", "Resumed", "Job resumed"))
+            self.start = self.timestamp
 
-    def _set(self, kind: str, value: str, reason: str, message: str) -> None:
+    def _set_condition(self, condition_type: str, value: str, reason: str, message: str) -> None:
         entry = {
-            "type": kind,
+            "type": condition_type,
             "status": value,
             "reason": reason,
             "message": message,
-            "lastProbeTime": self.stamp,
-            "lastTransitionTime": self.stamp,
+            "lastProbeTime": self.timestamp,
+            "lastTransitionTime": self.timestamp,
         }
         self.conditions = objects.with_condition(self.conditions, entry)
 
-    def _count_ended(self) -> None:
-        """Pods that ended since the last look; a deleted one has failed, unless only failed ones are replaced."""
+    def _record_finished_pods(self) -> None:
+        """Record newly finished pods. A terminating pod counts as failed unless podReplacementPolicy is Failed."""
         replace_only_failed = self.spec.get("podReplacementPolicy") == "Failed"
-        known = {*self.succeeded_uids, *self.failed_uids}
-        for pod in self.tally.tracked:
+        recorded = {*self.succeeded_uids, *self.failed_uids}
+        for pod in self.groups.tracked:
             uid = objects.uid(pod)
-            if uid in known:
+            if uid in recorded:
                 continue
             if objects.phase(pod) == "Succeeded":
                 self.succeeded_uids.append(uid)
@@ -210,12 +216,12 @@ class _Step:
                 self.failed_uids.append(uid)
 
     def _count_as_failed(self, pods: tuple[JsonObject, ...]) -> None:
-        known = {*self.succeeded_uids, *self.failed_uids}
-        tracked = {objects.uid(pod) for pod in self.tally.tracked}
+        recorded = {*self.succeeded_uids, *self.failed_uids}
+        tracked = {objects.uid(pod) for pod in self.groups.tracked}
         self.failed_uids += [
             objects.uid(pod)
-            for pod in (*pods, *self.tally.terminating)
-            if objects.uid(pod) in tracked and objects.uid(pod) not in known
+            for pod in (*pods, *self.groups.terminating)
+            if objects.uid(pod) in tracked and objects.uid(pod) not in recorded
         ]
 
     @property
@@ -226,29 +232,31 @@ class _Step:
     def _failed(self) -> int:
         return int(self.old.get("failed") or 0) + len(self.failed_uids)
 
-    def _verdict(self) -> JsonObject | None:
-        """The interim condition, set earlier or now: SuccessCriteriaMet or FailureTarget."""
-        for kind in ("FailureTarget", "SuccessCriteriaMet"):
-            found = next((c for c in self.conditions if c["type"] == kind and c["status"] == "True"), None)
-            if found:
-                return found
+    def _interim_condition(self) -> JsonObject | None:
+        """Return the SuccessCriteriaMet or FailureTarget condition, setting it if it is due, or None."""
+        for condition_type in ("FailureTarget", "SuccessCriteriaMet"):
+            condition = next(
+                (c for c in self.conditions if c["type"] == condition_type and c["status"] == "True"), None
+            )
+            if condition:
+                return condition
         if objects.is_deleting(self.job):
             return None
-        if self._too_many_failures():
+        if self._is_past_backoff_limit():
             reason, message = "BackoffLimitExceeded", "Job has reached the specified backoff limit"
-            self._set("FailureTarget", "True", reason, message)
-            self.notices.append(Notice("Warning", reason, message))
-        elif self._past_deadline():
+            self._set_condition("FailureTarget", "True", reason, message)
+            self.job_events.append(JobEvent("Warning", reason, message))
+        elif self._is_past_deadline():
             reason, message = "DeadlineExceeded", "Job was active longer than specified deadline"
-            self._set("FailureTarget", "True", reason, message)
-            self.notices.append(Notice("Warning", reason, message))
+            self._set_condition("FailureTarget", "True", reason, message)
+            self.job_events.append(JobEvent("Warning", reason, message))
         elif self._is_complete():
-            self._set("SuccessCriteriaMet", "True", *_REACHED)
+            self._set_condition("SuccessCriteriaMet", "True", *_COMPLETIONS_REACHED)
         else:
             return None
         return self.conditions[-1]
 
-    def _too_many_failures(self) -> bool:
+    def _is_past_backoff_limit(self) -> bool:
         limit = int(self.spec.get("backoffLimit", 6))
         if self._failed > limit:
             return True
@@ -256,50 +264,53 @@ class _Step:
             return False
         restarts = sum(
             int(container.get("restartCount") or 0)
-            for pod in self.tally.active
+            for pod in self.groups.active
             for container in objects.status(pod).get("containerStatuses") or []
         )
         return restarts > 0 if limit == 0 else restarts >= limit
 
-    def _past_deadline(self) -> bool:
+    def _is_past_deadline(self) -> bool:
         seconds = self.spec.get("activeDeadlineSeconds")
         start = objects.parse_time(self.start)
         if seconds is None or start is None or self.suspended:
             return False
-        left = float(seconds) - (self.now - start).total_seconds()
-        if left > 0:
-            self._requeue(left)
-        return left <= 0
+        remaining = float(seconds) - (self.now - start).total_seconds()
+        if remaining > 0:
+            self._requeue(remaining)
+        return remaining <= 0
 
     def _is_complete(self) -> bool:
         completions = self.spec.get("completions")
         if completions is None:
-            return self._succeeded > 0 and not self.tally.active
+            return self._succeeded > 0 and not self.groups.active
         return self._succeeded >= int(completions) and (not self.suspended or int(completions) > 0)
 
     def _pods_to_change(self) -> tuple[int, tuple[JsonObject, ...]]:
-        """How many pods are missing, and which are too many."""
+        """Return the number of pods to create and the surplus pods to delete."""
         parallelism = int(self.spec.get("parallelism", 1))
         completions = self.spec.get("completions")
-        active = len(self.tally.active)
+        active = len(self.groups.active)
         if completions is None:
-            wanted = active if self._succeeded > 0 else parallelism
+            desired = active if self._succeeded > 0 else parallelism
         else:
-            wanted = min(max(int(completions) - self._succeeded, 0), parallelism)
-        if active > wanted:
-            return 0, tuple(self.tally.active[wanted:])
+            desired = min(max(int(completions) - self._succeeded, 0), parallelism)
+        if active > desired:
+            return 0, tuple(self.groups.active[desired:])
         present = active
         if self.spec.get("podReplacementPolicy") == "Failed":
-            present += len(self.tally.terminating)
-        missing = max(wanted - present, 0)
-        wait = self._retry_wait()
+            present += len(self.groups.terminating)
+        missing = max(desired - present, 0)
+        wait = self._remaining_backoff()
         if missing and wait > 0:
             self._requeue(wait)
             return 0, ()
         return missing, ()
 
-    def _retry_wait(self) -> float:
-        """Seconds until a failed pod may be replaced: 10 s doubled per failure since the last success, up to 10 min."""
+    def _remaining_backoff(self) -> float:
+        """Return the seconds until a failed pod may be replaced.
+
+        The backoff starts at 10 seconds and doubles with each failure since the last success, up to 10 minutes.
+        """
         ends: list[tuple[datetime, bool]] = []
         for pod in self.pods:
             if objects.is_finished_pod(pod):
@@ -312,13 +323,13 @@ class _Step:
             failures += 1
         if failures == 0:
             return 0.0
-        delay = min(_FIRST_BACKOFF * 2 ** (failures - 1), _LONGEST_BACKOFF)
+        delay = min(_INITIAL_BACKOFF * 2 ** (failures - 1), _MAX_BACKOFF)
         return (ends[-1][0] + timedelta(seconds=delay) - self.now).total_seconds()
 
     def _requeue(self, seconds: float) -> None:
         self.requeue = seconds if self.requeue is None else min(self.requeue, seconds)
 
-    def _status(self, active: list[JsonObject], terminating: int, create: int) -> JsonObject:
+    def _interim_status(self, active: list[JsonObject], terminating: int, create: int) -> JsonObject:
         uncounted: JsonObject = {}
         if self.succeeded_uids:
             uncounted["succeeded"] = list(self.succeeded_uids)
@@ -338,27 +349,27 @@ class _Step:
             body["conditions"] = self.conditions
         return body
 
-    def _settled(self, noted: JsonObject, verdict: JsonObject | None) -> JsonObject:
-        """The status once the finalizers are gone: counters moved and, when nothing terminates, the final condition."""
-        body = dict(noted) | {"uncountedTerminatedPods": {}}
+    def _counted_status(self, interim_status: JsonObject, outcome: JsonObject | None) -> JsonObject:
+        """Return the status with updated counters, plus the final condition if no pod is active or terminating."""
+        body = dict(interim_status) | {"uncountedTerminatedPods": {}}
         for name, uids in (("succeeded", self.succeeded_uids), ("failed", self.failed_uids)):
             total = int(self.old.get(name) or 0) + len(uids)
             if total:
                 body[name] = total
-        if verdict is None or body.get("active") or body["terminating"]:
+        if outcome is None or body.get("active") or body["terminating"]:
             return body
-        if verdict["type"] == "FailureTarget":
-            self._set("Failed", "True", verdict["reason"], verdict["message"])
+        if outcome["type"] == "FailureTarget":
+            self._set_condition("Failed", "True", outcome["reason"], outcome["message"])
         else:
-            self._set("Complete", "True", verdict["reason"], verdict["message"])
-            body["completionTime"] = self.stamp
-            self.notices.append(Notice("Normal", "Completed", "Job completed"))
+            self._set_condition("Complete", "True", outcome["reason"], outcome["message"])
+            body["completionTime"] = self.timestamp
+            self.job_events.append(JobEvent("Normal", "Completed", "Job completed"))
         body["conditions"] = self.conditions
         return body
 
 
 def pod_finished_at(pod: JsonObject) -> datetime | None:
-    """When the last container of a pod ended."""
+    """Return when the pod's last container terminated, or None."""
     ends = [
         objects.parse_time(((entry.get("state") or {}).get("terminated") or {}).get("finishedAt"))
         for entry in objects.status(pod).get("containerStatuses") or []
@@ -366,10 +377,10 @@ def pod_finished_at(pod: JsonObject) -> datetime | None:
     return max((end for end in ends if end is not None), default=None)
 
 
-def _same(one: JsonObject, other: JsonObject) -> bool:
-    return _without_zero(one) == _without_zero(other)
+def _same_status(first: JsonObject, second: JsonObject) -> bool:
+    return _without_zero(first) == _without_zero(second)
 
 
 def _without_zero(body: JsonObject) -> JsonObject:
-    """Counters of zero and absent ones mean the same; `ready: 0` is written by some versions and not by others."""
+    """Drop zero and None values. Only some server versions write `ready: 0`, and it means the same as absent."""
     return {name: value for name, value in body.items() if value != 0 and value is not None}

@@ -1,40 +1,42 @@
-"""The node lifecycle controller: a silent kubelet makes its node Unknown; conditions become taints."""
+"""The node lifecycle controller, which marks nodes without a heartbeat as Unknown and taints nodes by condition."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, cast
 
-from kube_sandbox import objects, resources, taints
+from kube_sandbox.apimachinery import objects, resources, taints
 from kube_sandbox.client import MERGE_PATCH, STRATEGIC_PATCH
-from kube_sandbox.controllers.controller import Controller
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
-_SILENT: Final = "Kubelet stopped posting node status."
-_NEVER: Final = "Kubelet never posted node status."
+_STOPPED_POSTING_MESSAGE: Final = "Kubelet stopped posting node status."
+_NEVER_POSTED_MESSAGE: Final = "Kubelet never posted node status."
 _CONDITIONS: Final = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
-_OWN_KEYS: Final = frozenset({taints.NOT_READY, taints.UNREACHABLE, taints.UNSCHEDULABLE, *taints.PRESSURES.values()})
+_MANAGED_TAINT_KEYS: Final = frozenset(
+    {taints.NOT_READY, taints.UNREACHABLE, taints.UNSCHEDULABLE, *taints.CONDITION_TAINTS.values()}
+)
 
 
 @dataclass
-class _Health:
-    """When a node was last heard of, by our own clock: the node's clock is never trusted."""
+class _NodeHealth:
+    """A node's latest heartbeat values, and when they last changed by the controller's monotonic clock."""
 
-    heard: float
-    lease: str
-    heartbeat: str
+    last_seen: float
+    renew_time: str
+    heartbeat_time: str
 
 
 class NodeLifecycleController(Controller[str]):
-    """Works on node names.
+    """Monitors kubelet heartbeats. The queue keys are node names.
 
-    A kubelet is heard of when its Lease's renewTime or its Ready heartbeat *changes*; what time they show does not
-    matter, so that a machine with a wrong clock is not taken for dead.
+    A heartbeat is any change of the Lease's `renewTime` or of the Ready condition's `lastHeartbeatTime`. The timestamps
+    themselves are ignored, so a machine with a wrong clock is not considered dead.
     """
 
     component = "node-controller"
@@ -48,19 +50,19 @@ class NodeLifecycleController(Controller[str]):
         grace: float = 40.0,
         startup_grace: float = 60.0,
     ) -> None:
-        """See Controller.
+        """Create the controller.
 
         Args:
-            client: See Controller.
-            clock: See Controller.
-            informers: See Controller.
-            grace: Seconds of silence after which a node is Unknown.
-            startup_grace: The same for a node that never posted a status.
+            client: A client with this controller's own user name.
+            clock: The sandbox clock.
+            informers: The shared informers.
+            grace: Seconds without a heartbeat after which a node becomes Unknown.
+            startup_grace: The same for a node that has never posted a status.
         """
         super().__init__(client, clock, informers)
         self._grace = grace
         self._startup_grace = startup_grace
-        self._health: dict[str, _Health] = {}
+        self._health: dict[str, _NodeHealth] = {}
         self._nodes = self.informer(resources.NODES)
         self._leases = self.informer(resources.LEASES)
         self._pods = self.informer(resources.PODS)
@@ -72,67 +74,73 @@ class NodeLifecycleController(Controller[str]):
         if new is None:
             self._health.pop(name, None)
             return
-        self._hear(name)
+        self._observe_heartbeat(name)
         self.queue.add(name)
 
     def _lease_changed(self, _old: JsonObject | None, new: JsonObject | None) -> None:
-        if new is not None and objects.namespace(new) == resources.NODE_LEASES:
+        if new is not None and objects.namespace(new) == resources.NODE_LEASE_NAMESPACE:
             name = objects.name(new)
             health = self._health.get(name)
-            self._hear(name)
+            self._observe_heartbeat(name)
             node = self._nodes.get(("", name))
             ready = objects.condition(node, "Ready") if node is not None else None
-            # A renewal of a healthy node is no reason to look at it: its next look is already due.
+            # A healthy node already has its next check scheduled, so a Lease renewal does not need a sync.
             if health is None or ready is None or ready.get("status") == "Unknown":
                 self.queue.add(name)
 
-    def _hear(self, name: str) -> None:
+    def _observe_heartbeat(self, name: str) -> None:
         node = self._nodes.get(("", name))
         if node is None:
             return
-        lease = self._leases.get((resources.NODE_LEASES, name))
+        lease = self._leases.get((resources.NODE_LEASE_NAMESPACE, name))
         renewed = str(objects.spec(lease).get("renewTime") or "") if lease is not None else ""
         ready = objects.condition(node, "Ready")
-        # Our own "Unknown" is no sign of life.
-        beat = str(ready.get("lastHeartbeatTime") or "") if ready and ready.get("status") != "Unknown" else ""
-        known = self._health.get(name)
-        if known is None:
-            self._health[name] = _Health(self.clock.monotonic(), renewed, beat)
+        # This controller writes the Unknown status itself, so that is not a heartbeat.
+        heartbeat_time = str(ready.get("lastHeartbeatTime") or "") if ready and ready.get("status") != "Unknown" else ""
+        health = self._health.get(name)
+        if health is None:
+            self._health[name] = _NodeHealth(self.clock.monotonic(), renewed, heartbeat_time)
             return
-        if (renewed and renewed != known.lease) or (beat and beat != known.heartbeat):
-            known.heard = self.clock.monotonic()
-        known.lease = renewed or known.lease
-        known.heartbeat = beat or known.heartbeat
+        if (renewed and renewed != health.renew_time) or (heartbeat_time and heartbeat_time != health.heartbeat_time):
+            health.last_seen = self.clock.monotonic()
+        health.renew_time = renewed or health.renew_time
+        health.heartbeat_time = heartbeat_time or health.heartbeat_time
 
     async def sync(self, key: str) -> float | None:
-        """Condition first, then taints, then the pods' readiness."""
+        """Update a node's conditions, then its taints, then the readiness of its pods."""
         node = self._nodes.get(("", key))
         if node is None:
             return None
-        health = self._health.setdefault(key, _Health(self.clock.monotonic(), "", ""))
+        health = self._health.setdefault(key, _NodeHealth(self.clock.monotonic(), "", ""))
         ready = objects.condition(node, "Ready")
         grace = self._startup_grace if ready is None else self._grace
-        left = health.heard + grace - self.clock.monotonic()
-        if left <= 0 and (ready is None or ready.get("status") != "Unknown"):
-            node = await self._mark_unknown(node, never=ready is None)
+        remaining = health.last_seen + grace - self.clock.monotonic()
+        if remaining <= 0 and (ready is None or ready.get("status") != "Unknown"):
+            node = await self._mark_unknown(node, never_posted=ready is None)
         node = await self._sync_taints(node)
         if objects.condition(node, "Ready") is not None and not objects.condition_is(node, "Ready"):
-            await self._mark_pods(key)
-        return left if left > 0 else None
+            await self._mark_pods_not_ready(key)
+        return remaining if remaining > 0 else None
 
-    async def _mark_unknown(self, node: JsonObject, *, never: bool) -> JsonObject:
-        now = objects.stamp(self.clock.now())
+    async def _mark_unknown(self, node: JsonObject, *, never_posted: bool) -> JsonObject:
+        now = objects.format_time(self.clock.now())
         conditions: list[JsonObject] = objects.status(node).get("conditions") or []
-        reason, message = ("NodeStatusNeverUpdated", _NEVER) if never else ("NodeStatusUnknown", _SILENT)
+        reason, message = (
+            ("NodeStatusNeverUpdated", _NEVER_POSTED_MESSAGE)
+            if never_posted
+            else ("NodeStatusUnknown", _STOPPED_POSTING_MESSAGE)
+        )
         for kind in _CONDITIONS:
-            known = next((item for item in conditions if item.get("type") == kind), None)
-            beat = (known or {}).get("lastHeartbeatTime") or objects.metadata(node).get("creationTimestamp")
+            existing = next((item for item in conditions if item.get("type") == kind), None)
+            heartbeat_time = (existing or {}).get("lastHeartbeatTime") or objects.metadata(node).get(
+                "creationTimestamp"
+            )
             entry = {
                 "type": kind,
                 "status": "Unknown",
                 "reason": reason,
                 "message": message,
-                "lastHeartbeatTime": beat,
+                "lastHeartbeatTime": heartbeat_time,
                 "lastTransitionTime": now,
             }
             conditions = objects.with_condition(conditions, entry)
@@ -147,19 +155,19 @@ class NodeLifecycleController(Controller[str]):
         return stored
 
     async def _sync_taints(self, node: JsonObject) -> JsonObject:
-        present = taints.taints_of(node)
-        wanted = wanted_taints(node, objects.stamp(self.clock.now()))
-        if wanted == present:
+        current = taints.taints_of(node)
+        desired = desired_taints(node, objects.format_time(self.clock.now()))
+        if desired == current:
             return node
         version = objects.metadata(node)["resourceVersion"]
-        patch = {"metadata": {"resourceVersion": version}, "spec": {"taints": wanted or None}}
+        patch = {"metadata": {"resourceVersion": version}, "spec": {"taints": desired or None}}
         stored = await self.client.patch(resources.path(resources.NODES, name=objects.name(node)), patch, MERGE_PATCH)
         self._nodes.observe(stored)
         return stored
 
-    async def _mark_pods(self, node: str) -> None:
-        """Pods of a node that is not ready are not ready either: endpoints and budgets must know."""
-        now = objects.stamp(self.clock.now())
+    async def _mark_pods_not_ready(self, node: str) -> None:
+        """Mark the pods of a node as not ready, so that endpoints and PodDisruptionBudgets stop counting them."""
+        now = objects.format_time(self.clock.now())
         for pod in self._pods.where(lambda pod: objects.spec(pod).get("nodeName") == node):
             if not objects.condition_is(pod, "Ready") or objects.is_finished_pod(pod):
                 continue
@@ -172,29 +180,32 @@ class NodeLifecycleController(Controller[str]):
             self._pods.observe(stored)
 
 
-def wanted_taints(node: JsonObject, now: str) -> list[JsonObject]:
-    """The taints that a node's conditions and its cordon ask for; those of others, and their order, stay.
+def desired_taints(node: JsonObject, now: str) -> list[JsonObject]:
+    """Return the taints that a node should have, given its conditions and `spec.unschedulable`.
 
-    Without any Ready condition nothing is known, and the not-ready taint that the server gave stays as it is.
+    Taints that this controller does not manage are kept in order. If the node has no Ready condition yet, the not-ready
+    taint that the API server added is kept too.
     """
-    wanted: list[JsonObject] = []
+    desired: list[JsonObject] = []
     ready = objects.condition(node, "Ready")
     if ready is not None and ready.get("status") != "True":
         key = taints.UNREACHABLE if ready.get("status") == "Unknown" else taints.NOT_READY
-        wanted += [{"key": key, "effect": "NoSchedule"}, {"key": key, "effect": "NoExecute"}]
-    wanted += [
+        desired += [{"key": key, "effect": "NoSchedule"}, {"key": key, "effect": "NoExecute"}]
+    desired += [
         {"key": key, "effect": "NoSchedule"}
-        for kind, key in taints.PRESSURES.items()
+        for kind, key in taints.CONDITION_TAINTS.items()
         if objects.condition_is(node, kind)
     ]
     if objects.spec(node).get("unschedulable"):
-        wanted.append({"key": taints.UNSCHEDULABLE, "effect": "NoSchedule"})
-    present = taints.taints_of(node)
+        desired.append({"key": taints.UNSCHEDULABLE, "effect": "NoSchedule"})
+    current = taints.taints_of(node)
     kept: list[JsonObject] = []
-    for taint in present:
+    for taint in current:
         name, effect = taint.get("key"), taint.get("effect")
-        ours = name in _OWN_KEYS and not (ready is None and name in (taints.NOT_READY, taints.UNREACHABLE))
-        if not ours or any((item["key"], item["effect"]) == (name, effect) for item in wanted):
+        is_managed = name in _MANAGED_TAINT_KEYS and not (
+            ready is None and name in (taints.NOT_READY, taints.UNREACHABLE)
+        )
+        if not is_managed or any((item["key"], item["effect"]) == (name, effect) for item in desired):
             kept.append(taint)
-    there = {(taint.get("key"), taint.get("effect")) for taint in kept}
-    return kept + [{**taint, "timeAdded": now} for taint in wanted if (taint["key"], taint["effect"]) not in there]
+    kept_keys = {(taint.get("key"), taint.get("effect")) for taint in kept}
+    return kept + [{**taint, "timeAdded": now} for taint in desired if (taint["key"], taint["effect"]) not in kept_keys]

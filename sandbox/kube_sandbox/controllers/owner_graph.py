@@ -1,24 +1,24 @@
-"""Who owns whom, by uid: the memory of the garbage collector. Pure; nothing here asks a server."""
+"""The garbage collector's in-memory graph of owner references. It makes no API calls."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
-FOREGROUND: Final = "foregroundDeletion"
-ORPHAN: Final = "orphan"
+FOREGROUND_FINALIZER: Final = "foregroundDeletion"
+ORPHAN_FINALIZER: Final = "orphan"
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
-    """Which object, and where it lives."""
+class ObjectIdentity:
+    """Identifies one object in the API."""
 
     uid: str
     api_version: str
@@ -28,39 +28,39 @@ class Identity:
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
-    """What the collector knows of one object that was seen."""
+class GraphEntry:
+    """The metadata of one object that matters for garbage collection."""
 
-    identity: Identity
+    identity: ObjectIdentity
     owners: tuple[JsonObject, ...] = ()
     deleting: bool = False
     finalizers: frozenset[str] = field(default_factory=frozenset)
 
     @property
-    def in_foreground(self) -> bool:
-        """It waits for its dependents."""
-        return self.deleting and FOREGROUND in self.finalizers
+    def is_deleting_dependents(self) -> bool:
+        """Whether the object is being deleted and waits for its dependents to be deleted first."""
+        return self.deleting and FOREGROUND_FINALIZER in self.finalizers
 
     @property
     def is_orphaning(self) -> bool:
-        """It waits for its dependents to be set free."""
-        return self.deleting and ORPHAN in self.finalizers
+        """Whether the object is being deleted and waits for its dependents to be orphaned."""
+        return self.deleting and ORPHAN_FINALIZER in self.finalizers
 
     def reference_to(self, uid: str) -> JsonObject | None:
-        """The owner reference with this uid."""
+        """Return the owner reference with the given UID, or None."""
         return next((reference for reference in self.owners if reference.get("uid") == uid), None)
 
 
-def entry_of(obj: JsonObject) -> Entry:
-    """Read what matters from an object with kind and apiVersion."""
-    identity = Identity(
+def graph_entry(obj: JsonObject) -> GraphEntry:
+    """Build a graph entry from an object, which must include `kind` and `apiVersion`."""
+    identity = ObjectIdentity(
         uid=objects.uid(obj),
         api_version=str(obj.get("apiVersion") or ""),
         kind=str(obj.get("kind") or ""),
         namespace=objects.namespace(obj),
         name=objects.name(obj),
     )
-    return Entry(
+    return GraphEntry(
         identity=identity,
         owners=tuple(objects.owners(obj)),
         deleting=objects.is_deleting(obj),
@@ -69,27 +69,25 @@ def entry_of(obj: JsonObject) -> Entry:
 
 
 class OwnerGraph:
-    """Every object by uid, and the dependents of each uid, also of uids that were never seen."""
+    """Objects and their dependents, by UID. Dependents are also tracked for owners that were never seen."""
 
     def __init__(self) -> None:
-        """An empty graph."""
-        self._entries: dict[str, Entry] = {}
+        self._entries: dict[str, GraphEntry] = {}
         self._dependents: dict[str, set[str]] = {}
 
     def __len__(self) -> int:
-        """How many objects are known."""
         return len(self._entries)
 
-    def get(self, uid: str) -> Entry | None:
-        """The object with this uid, if it is there."""
+    def get(self, uid: str) -> GraphEntry | None:
+        """Return the entry for a UID, or None."""
         return self._entries.get(uid)
 
-    def dependents(self, uid: str) -> list[Entry]:
-        """The objects that name this uid as an owner."""
+    def dependents(self, uid: str) -> list[GraphEntry]:
+        """Return the objects that have an owner reference to this UID."""
         return [self._entries[dependent] for dependent in sorted(self._dependents.get(uid, ()))]
 
-    def blocking(self, uid: str) -> list[Entry]:
-        """The dependents that hold a foreground deletion of this uid."""
+    def blocking(self, uid: str) -> list[GraphEntry]:
+        """Return the dependents that block a foreground deletion of this UID."""
         return [
             dependent
             for dependent in self.dependents(uid)
@@ -97,12 +95,8 @@ class OwnerGraph:
         ]
 
     def put(self, obj: JsonObject) -> set[str]:
-        """An object appeared or changed.
-
-        Returns:
-            The uids to look at again.
-        """
-        entry = entry_of(obj)
+        """Add or update an object, and return the UIDs that need a sync."""
+        entry = graph_entry(obj)
         uid = entry.identity.uid
         old = self._entries.get(uid)
         self._entries[uid] = entry
@@ -112,28 +106,24 @@ class OwnerGraph:
             self._unlink(owner, uid)
         for owner in after - before:
             self._dependents.setdefault(owner, set()).add(uid)
-        wake: set[str] = set()
+        to_sync: set[str] = set()
         if after and (old is None or before != after or old.owners != entry.owners):
-            wake.add(uid)
-        if entry.in_foreground or entry.is_orphaning:
-            wake.add(uid)
-        wake |= self._waiting(before | after)
-        return wake
+            to_sync.add(uid)
+        if entry.is_deleting_dependents or entry.is_orphaning:
+            to_sync.add(uid)
+        to_sync |= self._waiting(before | after)
+        return to_sync
 
     def remove(self, uid: str) -> set[str]:
-        """An object is gone.
-
-        Returns:
-            The uids to look at again: its dependents, and owners that waited for it.
-        """
+        """Remove an object, and return the UIDs that need a sync: its dependents and any owners waiting for it."""
         entry = self._entries.pop(uid, None)
         if entry is None:
             return set()
-        wake = set(self._dependents.get(uid, ()))
+        to_sync = set(self._dependents.get(uid, ()))
         owners = {str(reference["uid"]) for reference in entry.owners}
         for owner in owners:
             self._unlink(owner, uid)
-        return wake | self._waiting(owners)
+        return to_sync | self._waiting(owners)
 
     def _unlink(self, owner: str, uid: str) -> None:
         dependents = self._dependents.get(owner)
@@ -146,5 +136,5 @@ class OwnerGraph:
         return {
             owner
             for owner in owners
-            if (entry := self._entries.get(owner)) is not None and (entry.in_foreground or entry.is_orphaning)
+            if (entry := self._entries.get(owner)) is not None and (entry.is_deleting_dependents or entry.is_orphaning)
         }

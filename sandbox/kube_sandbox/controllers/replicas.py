@@ -1,4 +1,4 @@
-"""Deployments and ReplicaSets, small: workloads that come back after a drain, for demos and for the autoscaler."""
+"""Minimal Deployment and ReplicaSet controllers, so that evicted pods are replaced in demos and autoscaler tests."""
 
 from __future__ import annotations
 
@@ -6,86 +6,85 @@ import hashlib
 import json
 from typing import TYPE_CHECKING, Final
 
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
+from kube_sandbox.apimachinery.types import JsonObject, ResourceInfo
 from kube_sandbox.client import MERGE_PATCH
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.objects import Key
-from kube_sandbox.types import JsonObject, ResourceInfo
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
+    from kube_sandbox.framework.informer import InformerSet
 
 REPLICA_SETS: Final = ResourceInfo("apps", "v1", "ReplicaSet", "replicasets")
 DEPLOYMENTS: Final = ResourceInfo("apps", "v1", "Deployment", "deployments")
-_LOOK_AGAIN: Final = 0.05
-_HASH: Final = "pod-template-hash"
-_REVISION: Final = "deployment.kubernetes.io/revision"
-# What a deployment keeps to itself; other annotations go to its ReplicaSets, a change's cause among them.
-_OWN_ANNOTATIONS: Final = {_REVISION, "kubectl.kubernetes.io/last-applied-configuration"}
+_STALE_CACHE_RETRY: Final = 0.05
+_HASH_LABEL: Final = "pod-template-hash"
+_REVISION_ANNOTATION: Final = "deployment.kubernetes.io/revision"
+# These annotations stay on the Deployment. All others, such as the change cause, are copied to its ReplicaSets.
+_UNCOPIED_ANNOTATIONS: Final = {_REVISION_ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration"}
 
 
-class ReplicaSetController(Controller[Key]):
-    """Keeps `spec.replicas` pods. Not simulated: adoption of pods that nobody owns."""
+class ReplicaSetController(Controller[ObjectKey]):
+    """Keeps `spec.replicas` pods running for each ReplicaSet. It does not adopt orphaned pods."""
 
     component = "replicaset-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
-        self._sets = self.informer(REPLICA_SETS)
+        self._replica_sets = self.informer(REPLICA_SETS)
         self._pods = self.informer(resources.PODS)
-        self._sets.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
-        self._pods.on_change(lambda old, new: self._owned_changed(new or old))
+        self._replica_sets.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
+        self._pods.on_change(lambda old, new: self._pod_changed(new or old))
 
-    def _owned_changed(self, pod: JsonObject | None) -> None:
+    def _pod_changed(self, pod: JsonObject | None) -> None:
         owner = objects.controller_of(pod) if pod is not None else None
         if pod is not None and owner is not None and owner.get("kind") == "ReplicaSet":
             self.queue.add((objects.namespace(pod), str(owner["name"])))
 
-    async def sync(self, key: Key) -> float | None:
-        """Make or delete pods, then report."""
-        found = self._sets.get(key)
-        if found is None or objects.is_deleting(found):
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Create or delete pods to match `spec.replicas`, then update the status."""
+        replica_set = self._replica_sets.get(key)
+        if replica_set is None or objects.is_deleting(replica_set):
             return None
-        pods = _owned(self._pods.items(), found)
+        pods = _controlled_by(self._pods.items(), replica_set)
         active = [pod for pod in pods if not objects.is_finished_pod(pod) and not objects.is_deleting(pod)]
-        wanted = int(objects.spec(found).get("replicas", 1))
-        if wanted > len(active) and not await self.is_current(self._sets, found):
-            return _LOOK_AGAIN
-        for _ in range(wanted - len(active)):
-            pod = await self._create(found)
+        desired = int(objects.spec(replica_set).get("replicas", 1))
+        if desired > len(active) and not await self.is_up_to_date(self._replica_sets, replica_set):
+            return _STALE_CACHE_RETRY
+        for _ in range(desired - len(active)):
+            pod = await self._create_pod(replica_set)
             active.append(pod)
-        # Those that serve least go first.
+        # Delete unscheduled and unready pods first.
         active.sort(key=lambda pod: (objects.condition_is(pod, "Ready"), bool(objects.spec(pod).get("nodeName"))))
-        for pod in active[: max(len(active) - wanted, 0)]:
+        for pod in active[: max(len(active) - desired, 0)]:
             options = {"preconditions": {"uid": objects.uid(pod)}}
             await self.client.delete(resources.path(resources.PODS, *objects.key(pod)), options)
-            await self.events.record(found, "Normal", "SuccessfulDelete", f"Deleted pod: {objects.name(pod)}")
+            await self.events.record(replica_set, "Normal", "SuccessfulDelete", f"Deleted pod: {objects.name(pod)}")
         ready = sum(objects.condition_is(pod, "Ready") for pod in active)
         status = {
             "replicas": len(active),
             "fullyLabeledReplicas": len(active),
             "readyReplicas": ready,
             "availableReplicas": ready,
-            "observedGeneration": objects.metadata(found).get("generation"),
+            "observedGeneration": objects.metadata(replica_set).get("generation"),
         }
-        await _store_status(self.client, REPLICA_SETS, found, status)
+        await _write_status(self.client, REPLICA_SETS, replica_set, status)
         return None
 
-    async def _create(self, owner: JsonObject) -> JsonObject:
+    async def _create_pod(self, owner: JsonObject) -> JsonObject:
         namespace, name = objects.key(owner)
         template = objects.spec(owner)["template"]
-        source = objects.metadata(template)
+        template_meta = objects.metadata(template)
         meta = {
             "generateName": f"{name}-",
             "namespace": namespace,
-            "labels": source.get("labels") or {},
-            "annotations": source.get("annotations") or {},
-            "ownerReferences": [_reference(owner)],
+            "labels": template_meta.get("labels") or {},
+            "annotations": template_meta.get("annotations") or {},
+            "ownerReferences": [_owner_reference(owner)],
         }
         body = {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": template["spec"]}
         pod = await self.client.create(resources.path(resources.PODS, namespace), body)
@@ -94,69 +93,68 @@ class ReplicaSetController(Controller[Key]):
         return pod
 
 
-class DeploymentController(Controller[Key]):
-    """Keeps one ReplicaSet per pod template; the newest gets all replicas, the others none once it is available.
+class DeploymentController(Controller[ObjectKey]):
+    """Keeps one ReplicaSet per pod template, and scales the old ones to zero once the newest is available.
 
-    Not simulated: maxSurge, maxUnavailable, pausing, the progress deadline, clean-up of old ReplicaSets.
+    Not simulated: maxSurge, maxUnavailable, pausing, the progress deadline and cleanup of old ReplicaSets.
     """
 
     component = "deployment-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
         self._deployments = self.informer(DEPLOYMENTS)
-        self._sets = self.informer(REPLICA_SETS)
+        self._replica_sets = self.informer(REPLICA_SETS)
         self._deployments.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
-        self._sets.on_change(lambda old, new: self._owned_changed(new or old))
+        self._replica_sets.on_change(lambda old, new: self._replica_set_changed(new or old))
 
-    def _owned_changed(self, found: JsonObject | None) -> None:
-        owner = objects.controller_of(found) if found is not None else None
-        if found is not None and owner is not None and owner.get("kind") == "Deployment":
-            self.queue.add((objects.namespace(found), str(owner["name"])))
+    def _replica_set_changed(self, replica_set: JsonObject | None) -> None:
+        owner = objects.controller_of(replica_set) if replica_set is not None else None
+        if replica_set is not None and owner is not None and owner.get("kind") == "Deployment":
+            self.queue.add((objects.namespace(replica_set), str(owner["name"])))
 
-    async def sync(self, key: Key) -> float | None:
-        """Bring the ReplicaSets in line, then report."""
-        found = self._deployments.get(key)
-        if found is None or objects.is_deleting(found):
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Create and scale the ReplicaSets of a Deployment, then update its status."""
+        deployment = self._deployments.get(key)
+        if deployment is None or objects.is_deleting(deployment):
             return None
-        wanted = int(objects.spec(found).get("replicas", 1))
-        name = f"{key[1]}-{template_hash(objects.spec(found)['template'])}"
-        sets = {objects.name(item): item for item in _owned(self._sets.items(), found)}
-        if name not in sets and not await self.is_current(self._deployments, found):
-            return _LOOK_AGAIN
+        desired = int(objects.spec(deployment).get("replicas", 1))
+        name = f"{key[1]}-{template_hash(objects.spec(deployment)['template'])}"
+        sets = {objects.name(item): item for item in _controlled_by(self._replica_sets.items(), deployment)}
+        if name not in sets and not await self.is_up_to_date(self._deployments, deployment):
+            return _STALE_CACHE_RETRY
         current = sets.pop(name, None)
         revision = _next_revision(current, sets.values())
         if current is None:
-            current = await self._create(found, name, wanted, revision)
+            current = await self._create_replica_set(deployment, name, desired, revision)
         else:
-            current = await self._annotate(REPLICA_SETS, current, _inherited(found, revision))
-        self._sets.observe(current)
-        found = await self._annotate(DEPLOYMENTS, found, {_REVISION: revision})
-        await self._scale(found, current, wanted)
+            current = await self._annotate(REPLICA_SETS, current, _replica_set_annotations(deployment, revision))
+        self._replica_sets.observe(current)
+        deployment = await self._annotate(DEPLOYMENTS, deployment, {_REVISION_ANNOTATION: revision})
+        await self._scale(deployment, current, desired)
         available = int(objects.status(current).get("availableReplicas") or 0)
         for old in sets.values():
-            # Until the new one can take over, the old ones that serve go on.
-            if available >= wanted or not objects.status(old).get("availableReplicas"):
-                await self._scale(found, old, 0)
+            # Keep an old ReplicaSet with available pods until the new one is fully available.
+            if available >= desired or not objects.status(old).get("availableReplicas"):
+                await self._scale(deployment, old, 0)
         total = sum(int(objects.status(item).get("replicas") or 0) for item in (current, *sets.values()))
-        await _store_status(self.client, DEPLOYMENTS, found, self._status(found, current, total, wanted))
+        await _write_status(self.client, DEPLOYMENTS, deployment, self._status(deployment, current, total, desired))
         return None
 
-    def _status(self, found: JsonObject, current: JsonObject, total: int, wanted: int) -> JsonObject:
+    def _status(self, deployment: JsonObject, current: JsonObject, total: int, desired: int) -> JsonObject:
         reported = objects.status(current)
         available = int(reported.get("availableReplicas") or 0)
         updated = int(reported.get("replicas") or 0)
-        enough = available >= wanted
-        done = enough and total == updated == wanted
+        is_available = available >= desired
+        done = is_available and total == updated == desired
         name = objects.name(current)
-        conditions = list(objects.status(found).get("conditions") or [])
+        conditions = list(objects.status(deployment).get("conditions") or [])
         for kind, status, reason, message in (
             (
                 "Available",
-                enough,
-                "MinimumReplicasAvailable" if enough else "MinimumReplicasUnavailable",
-                f"{available} of {wanted} replicas are available.",
+                is_available,
+                "MinimumReplicasAvailable" if is_available else "MinimumReplicasUnavailable",
+                f"{available} of {desired} replicas are available.",
             ),
             (
                 "Progressing",
@@ -165,42 +163,42 @@ class DeploymentController(Controller[Key]):
                 f'ReplicaSet "{name}" {"has successfully progressed" if done else "is progressing"}.',
             ),
         ):
-            conditions = self._with_condition(found, conditions, kind, str(status), reason, message)
+            conditions = self._with_condition(deployment, conditions, kind, str(status), reason, message)
         return {
             "replicas": total,
             "updatedReplicas": updated,
             "readyReplicas": int(reported.get("readyReplicas") or 0),
             "availableReplicas": available,
-            "unavailableReplicas": max(wanted - available, 0),
-            "observedGeneration": objects.metadata(found).get("generation"),
+            "unavailableReplicas": max(desired - available, 0),
+            "observedGeneration": objects.metadata(deployment).get("generation"),
             "conditions": conditions,
         }
 
     def _with_condition(
-        self, found: JsonObject, conditions: list[JsonObject], kind: str, status: str, reason: str, message: str
+        self, deployment: JsonObject, conditions: list[JsonObject], kind: str, status: str, reason: str, message: str
     ) -> list[JsonObject]:
-        known = objects.condition(found, kind)
-        told = {"type": kind, "status": status, "reason": reason, "message": message}
-        if known is not None and all(known.get(field) == value for field, value in told.items()):
+        existing = objects.condition(deployment, kind)
+        condition = {"type": kind, "status": status, "reason": reason, "message": message}
+        if existing is not None and all(existing.get(field) == value for field, value in condition.items()):
             return conditions
-        now = objects.stamp(self.clock.now())
-        return objects.with_condition(conditions, {**told, "lastUpdateTime": now, "lastTransitionTime": now})
+        now = objects.format_time(self.clock.now())
+        return objects.with_condition(conditions, {**condition, "lastUpdateTime": now, "lastTransitionTime": now})
 
-    async def _annotate(self, info: ResourceInfo, found: JsonObject, wanted: dict[str, str]) -> JsonObject:
-        """An object with these annotations, among others."""
-        present = objects.annotations(found)
-        if all(present.get(key) == value for key, value in wanted.items()):
-            return found
-        patch = {"metadata": {"annotations": wanted}}
-        return await self.client.patch(resources.path(info, *objects.key(found)), patch, MERGE_PATCH)
+    async def _annotate(self, info: ResourceInfo, obj: JsonObject, desired_annotations: dict[str, str]) -> JsonObject:
+        """Add the annotations to the object if it lacks them, and return the resulting object."""
+        present = objects.annotations(obj)
+        if all(present.get(key) == value for key, value in desired_annotations.items()):
+            return obj
+        patch = {"metadata": {"annotations": desired_annotations}}
+        return await self.client.patch(resources.path(info, *objects.key(obj)), patch, MERGE_PATCH)
 
-    async def _create(self, owner: JsonObject, name: str, replicas: int, revision: str) -> JsonObject:
+    async def _create_replica_set(self, owner: JsonObject, name: str, replicas: int, revision: str) -> JsonObject:
         namespace = objects.namespace(owner)
         spec = objects.spec(owner)
-        label = {_HASH: name.rpartition("-")[2]}
+        label = {_HASH_LABEL: name.rpartition("-")[2]}
         template = spec["template"]
-        source = objects.metadata(template)
-        labels = {**(source.get("labels") or {}), **label}
+        template_meta = objects.metadata(template)
+        labels = {**(template_meta.get("labels") or {}), **label}
         selector = spec["selector"]
         body = {
             "apiVersion": "apps/v1",
@@ -209,64 +207,66 @@ class DeploymentController(Controller[Key]):
                 "name": name,
                 "namespace": namespace,
                 "labels": labels,
-                "annotations": _inherited(owner, revision),
-                "ownerReferences": [_reference(owner)],
+                "annotations": _replica_set_annotations(owner, revision),
+                "ownerReferences": [_owner_reference(owner)],
             },
             "spec": {
                 "replicas": replicas,
                 "selector": {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), **label}},
-                "template": {**template, "metadata": {**source, "labels": labels}},
+                "template": {**template, "metadata": {**template_meta, "labels": labels}},
             },
         }
-        found = await self.client.create(resources.path(REPLICA_SETS, namespace), body)
-        await self._say_scaled(owner, name, 0, replicas)
-        return found
+        replica_set = await self.client.create(resources.path(REPLICA_SETS, namespace), body)
+        await self._record_scaling_event(owner, name, 0, replicas)
+        return replica_set
 
-    async def _say_scaled(self, owner: JsonObject, name: str, before: int, after: int) -> None:
-        way = "up" if after > before else "down"
-        text = f"Scaled {way} replica set {name} from {before} to {after}"
+    async def _record_scaling_event(self, owner: JsonObject, name: str, before: int, after: int) -> None:
+        direction = "up" if after > before else "down"
+        text = f"Scaled {direction} replica set {name} from {before} to {after}"
         await self.events.record(owner, "Normal", "ScalingReplicaSet", text)
 
-    async def _scale(self, owner: JsonObject, found: JsonObject, replicas: int) -> None:
-        before = int(objects.spec(found).get("replicas", 1))
+    async def _scale(self, owner: JsonObject, replica_set: JsonObject, replicas: int) -> None:
+        before = int(objects.spec(replica_set).get("replicas", 1))
         if before == replicas:
             return
         patch = {"spec": {"replicas": replicas}}
-        self._sets.observe(
-            await self.client.patch(resources.path(REPLICA_SETS, *objects.key(found)), patch, MERGE_PATCH)
+        self._replica_sets.observe(
+            await self.client.patch(resources.path(REPLICA_SETS, *objects.key(replica_set)), patch, MERGE_PATCH)
         )
-        await self._say_scaled(owner, objects.name(found), before, replicas)
+        await self._record_scaling_event(owner, objects.name(replica_set), before, replicas)
 
 
-def _revision(found: JsonObject) -> int:
-    text = objects.annotations(found).get(_REVISION, "")
+def _revision(replica_set: JsonObject) -> int:
+    text = objects.annotations(replica_set).get(_REVISION_ANNOTATION, "")
     return int(text) if text.isdecimal() else 0
 
 
 def _next_revision(current: JsonObject | None, others: Iterable[JsonObject]) -> str:
-    """The present ReplicaSet has the greatest revision, also when it is an older one that came back."""
-    before = max((_revision(item) for item in others), default=0)
+    """Return the revision for the current ReplicaSet. It is always the highest one, even after a rollback."""
+    highest_other = max((_revision(item) for item in others), default=0)
     own = _revision(current) if current is not None else 0
-    return str(own if own > before else before + 1)
+    return str(own if own > highest_other else highest_other + 1)
 
 
-def _inherited(owner: JsonObject, revision: str) -> dict[str, str]:
-    kept = {key: value for key, value in objects.annotations(owner).items() if key not in _OWN_ANNOTATIONS}
-    return {**kept, _REVISION: revision}
+def _replica_set_annotations(owner: JsonObject, revision: str) -> dict[str, str]:
+    kept = {key: value for key, value in objects.annotations(owner).items() if key not in _UNCOPIED_ANNOTATIONS}
+    return {**kept, _REVISION_ANNOTATION: revision}
 
 
 def template_hash(template: JsonObject) -> str:
-    """Ten characters that are equal for equal pod templates."""
+    """Return a ten-character hash of a pod template."""
     text = json.dumps(template, sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()[:10]
 
 
-def _owned(items: list[JsonObject], owner: JsonObject) -> list[JsonObject]:
+def _controlled_by(items: list[JsonObject], owner: JsonObject) -> list[JsonObject]:
     uid = objects.uid(owner)
-    return [item for item in items if (found := objects.controller_of(item)) is not None and found.get("uid") == uid]
+    return [
+        item for item in items if (reference := objects.controller_of(item)) is not None and reference.get("uid") == uid
+    ]
 
 
-def _reference(owner: JsonObject) -> JsonObject:
+def _owner_reference(owner: JsonObject) -> JsonObject:
     return {
         "apiVersion": "apps/v1",
         "kind": owner["kind"],
@@ -277,9 +277,9 @@ def _reference(owner: JsonObject) -> JsonObject:
     }
 
 
-async def _store_status(client: ApiClient, info: ResourceInfo, found: JsonObject, status: JsonObject) -> None:
-    before = objects.status(found)
+async def _write_status(client: ApiClient, info: ResourceInfo, obj: JsonObject, status: JsonObject) -> None:
+    before = objects.status(obj)
     if any(before.get(field, 0) != value for field, value in status.items()):
-        version = objects.metadata(found)["resourceVersion"]
+        version = objects.metadata(obj)["resourceVersion"]
         patch = {"metadata": {"resourceVersion": version}, "status": status}
-        await client.patch(resources.path(info, *objects.key(found), sub="status"), patch, MERGE_PATCH)
+        await client.patch(resources.path(info, *objects.key(obj), sub="status"), patch, MERGE_PATCH)

@@ -1,34 +1,34 @@
-"""Taint eviction: pods leave nodes with NoExecute taints that they do not tolerate, or no longer."""
+"""The taint eviction controller, which deletes pods from nodes with NoExecute taints that they do not tolerate."""
 
 from __future__ import annotations
 
 from datetime import timedelta
 from typing import TYPE_CHECKING, cast
 
-from kube_sandbox import objects, resources, taints
+from kube_sandbox.apimachinery import objects, resources, taints
+from kube_sandbox.apimachinery.objects import ObjectKey
 from kube_sandbox.client import STRATEGIC_PATCH
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.objects import Key
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
 
-class TaintEvictionController(Controller[Key]):
-    """Works on pods. A pod with tolerationSeconds goes that long after the taint was added (timeAdded).
+class TaintEvictionController(Controller[ObjectKey]):
+    """Deletes a pod when its toleration of a NoExecute taint is missing or has expired.
 
-    A taint without timeAdded counts from the moment it was seen. Budgets are not asked, as upstream.
+    `tolerationSeconds` counts from the taint's `timeAdded`, or from when the taint was first seen if that is unset. As
+    upstream, PodDisruptionBudgets are ignored.
     """
 
     component = "taint-eviction-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
-        self._seen: dict[tuple[str, str], float] = {}
+        self._first_seen: dict[tuple[str, str], float] = {}
         self._nodes = self.informer(resources.NODES)
         self._pods = self.informer(resources.PODS)
         self._nodes.on_change(self._node_changed)
@@ -45,8 +45,8 @@ class TaintEvictionController(Controller[Key]):
         if new is not None and objects.spec(new).get("nodeName"):
             self.queue.add(objects.key(new))
 
-    async def sync(self, key: Key) -> float | None:
-        """Delete the pod if its time on the node is over."""
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Delete the pod if it may no longer stay on its node."""
         pod = self._pods.get(key)
         if pod is None or objects.is_deleting(pod) or objects.is_finished_pod(pod):
             return None
@@ -54,34 +54,34 @@ class TaintEvictionController(Controller[Key]):
         if node is None:
             return None
         no_execute = [taint for taint in taints.taints_of(node) if taint.get("effect") == "NoExecute"]
-        self._forget(objects.name(node), no_execute)
+        self._forget_removed_taints(objects.name(node), no_execute)
         if not no_execute:
             return None
-        allowed = taints.allowed_seconds(no_execute, taints.tolerations_of(pod))
+        allowed = taints.toleration_seconds(no_execute, taints.tolerations_of(pod))
         if allowed is None:
             return None
-        left = allowed - self._age(objects.name(node), no_execute)
-        if allowed > 0 and left > 0:
-            return left
+        remaining = allowed - self._taint_age(objects.name(node), no_execute)
+        if allowed > 0 and remaining > 0:
+            return remaining
         await self._evict(pod)
         return None
 
-    def _age(self, node: str, no_execute: list[JsonObject]) -> float:
-        """Seconds since the first of the taints was added."""
+    def _taint_age(self, node: str, no_execute: list[JsonObject]) -> float:
+        """Return the seconds since the oldest of the taints was added."""
         ages: list[float] = []
         for taint in no_execute:
             added = objects.parse_time(taint.get("timeAdded"))
             if added is not None:
                 ages.append((self.clock.now() - added) / timedelta(seconds=1))
             else:
-                seen = self._seen.setdefault((node, str(taint["key"])), self.clock.monotonic())
+                seen = self._first_seen.setdefault((node, str(taint["key"])), self.clock.monotonic())
                 ages.append(self.clock.monotonic() - seen)
         return max(ages)
 
-    def _forget(self, node: str, no_execute: list[JsonObject]) -> None:
+    def _forget_removed_taints(self, node: str, no_execute: list[JsonObject]) -> None:
         present = {str(taint["key"]) for taint in no_execute}
-        for known in [known for known in self._seen if known[0] == node and known[1] not in present]:
-            del self._seen[known]
+        for entry in [entry for entry in self._first_seen if entry[0] == node and entry[1] not in present]:
+            del self._first_seen[entry]
 
     async def _evict(self, pod: JsonObject) -> None:
         namespace, name = objects.key(pod)
@@ -90,7 +90,7 @@ class TaintEvictionController(Controller[Key]):
             "status": "True",
             "reason": "DeletionByTaintManager",
             "message": "Taint manager: deleting due to NoExecute taint",
-            "lastTransitionTime": objects.stamp(self.clock.now()),
+            "lastTransitionTime": objects.format_time(self.clock.now()),
         }
         await self.events.record(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {namespace}/{name}")
         patch = {"metadata": {"uid": objects.uid(pod)}, "status": {"conditions": [condition]}}

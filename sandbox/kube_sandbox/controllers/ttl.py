@@ -1,53 +1,52 @@
-"""The TTL-after-finished controller: deletes finished Jobs whose time is over."""
+"""The TTL-after-finished controller, which deletes finished Jobs when their TTL expires."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
 from kube_sandbox.controllers import job_plan
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.objects import Key
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
 
-class TtlController(Controller[Key]):
-    """Deletes a Job, its pods first (Foreground), `ttlSecondsAfterFinished` after it became Complete or Failed."""
+class TtlController(Controller[ObjectKey]):
+    """Deletes a Job with foreground propagation `ttlSecondsAfterFinished` after it became Complete or Failed."""
 
     component = "ttl-after-finished-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
         self._jobs = self.informer(resources.JOBS)
         self._jobs.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
-    async def sync(self, key: Key) -> float | None:
-        """Delete the Job if its time is over, else say when to look again."""
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Delete the Job if its TTL has expired, or requeue it for the expiry time."""
         job = self._jobs.get(key)
-        if job is None or (left := self._left(job)) is None:
+        if job is None or (remaining := self._remaining_ttl(job)) is None:
             return None
-        if left > 0:
-            return left
+        if remaining > 0:
+            return remaining
         target = resources.path(resources.JOBS, *key)
-        # The time to live may have been raised since: ask before the delete that cannot be taken back.
+        # The TTL may have been raised since the Job was cached. Check the live object, because a delete is final.
         live = await self.client.get(target)
-        left = self._left(live)
-        if objects.uid(live) != objects.uid(job) or left is None or left > 0:
-            return left
+        remaining = self._remaining_ttl(live)
+        if objects.uid(live) != objects.uid(job) or remaining is None or remaining > 0:
+            return remaining
         preconditions = {"uid": objects.uid(live), "resourceVersion": objects.metadata(live)["resourceVersion"]}
         await self.client.delete(target, {"propagationPolicy": "Foreground", "preconditions": preconditions})
         return None
 
-    def _left(self, job: JsonObject) -> float | None:
-        """Seconds until the Job goes; None when it does not."""
+    def _remaining_ttl(self, job: JsonObject) -> float | None:
+        """Return the seconds until the Job's TTL expires, or None if no TTL is running."""
         ttl = objects.spec(job).get("ttlSecondsAfterFinished")
-        ended = job_plan.finished_at(job)
-        if ttl is None or ended is None or objects.is_deleting(job):
+        finished = job_plan.finished_at(job)
+        if ttl is None or finished is None or objects.is_deleting(job):
             return None
-        return float(ttl) - (self.clock.now() - ended).total_seconds()
+        return float(ttl) - (self.clock.now() - finished).total_seconds()

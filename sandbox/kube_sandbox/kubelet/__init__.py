@@ -1,4 +1,5 @@
-"""A node agent without containers: registers its node, renews its Lease, posts status, runs the pods bound to it.
+"""A simulated kubelet. It registers its node, renews its Lease, posts status and runs the pods bound to the node.
 
-What "running a container" means is a `PodRuntime`: simulated on machines, a local process on the sandbox's own host.
+Start reading at `kubelet.py`. Containers are run by a `PodRuntime`, which either simulates them (`runtime.py`) or runs
+them as local processes (the `podrunner` package).
 """

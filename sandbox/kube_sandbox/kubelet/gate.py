@@ -1,47 +1,46 @@
-"""A client that can be silenced: a hung kubelet, a refused join, a cable pulled out."""
+"""An API client that can be paused, to simulate a hung kubelet, a rejected join or a network outage."""
 
 from __future__ import annotations
 
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from kube_sandbox.client import Answer, ApiClient, Query
+from kube_sandbox.client import ApiClient, ApiResponse, Query
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
 
 class Gate:
-    """Open or closed; those who come to a closed one wait."""
+    """A barrier that makes tasks wait while it is closed."""
 
     def __init__(self) -> None:
-        """Open."""
+        """Create an open gate."""
         self._open = asyncio.Event()
         self._open.set()
 
     @property
     def closed(self) -> bool:
-        """Whether nothing passes."""
+        """Whether the gate is closed."""
         return not self._open.is_set()
 
     def open(self) -> None:
-        """Let everybody pass."""
+        """Open the gate and release all waiting tasks."""
         self._open.set()
 
     def close(self) -> None:
-        """Let nobody pass."""
+        """Close the gate."""
         self._open.clear()
 
-    async def passed(self) -> None:
-        """Wait until it is open."""
+    async def wait_open(self) -> None:
+        """Wait until the gate is open."""
         await self._open.wait()
 
 
 class GatedClient(ApiClient):
-    """An ApiClient behind a gate: requests wait before they are sent, watch events before they are heard."""
+    """An `ApiClient` that holds back requests and watch events while a gate is closed."""
 
     def __init__(self, client: ApiClient, gate: Gate) -> None:
-        """Put a client behind a gate."""
         self._client = client
         self._gate = gate
 
@@ -55,15 +54,15 @@ class GatedClient(ApiClient):
         content_type: str = "application/json",
         accept: str = "application/json",
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
-        """See ApiClient."""
-        await self._gate.passed()
+    ) -> ApiResponse:
+        """Wait until the gate is open, then send the request."""
+        await self._gate.wait_open()
         return await self._client.request(
             method, path, query=query, body=body, content_type=content_type, accept=accept, headers=headers
         )
 
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
-        await self._gate.passed()
-        async for line in self._client._stream(path, query):  # noqa: SLF001 - the same interface on both sides
-            await self._gate.passed()
+        await self._gate.wait_open()
+        async for line in self._client._stream(path, query):  # noqa: SLF001 - delegates to another ApiClient
+            await self._gate.wait_open()
             yield line

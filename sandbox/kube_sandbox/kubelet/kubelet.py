@@ -1,4 +1,4 @@
-"""A whole kubelet: node agent and pod workers."""
+"""The simulated kubelet, made of a node agent and one worker per pod."""
 
 from __future__ import annotations
 
@@ -7,29 +7,30 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from kube_sandbox import objects, resources
-from kube_sandbox.events import EventRecorder
-from kube_sandbox.informer import Informer
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.framework.events import EventRecorder
+from kube_sandbox.framework.informer import Informer
 from kube_sandbox.kubelet.gate import Gate, GatedClient
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeAgent, NodeSpec
-from kube_sandbox.kubelet.pod_worker import PodWorker, Surroundings
+from kube_sandbox.kubelet.pod_worker import PodWorker, PodWorkerContext
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from datetime import datetime
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
     from kube_sandbox.kubelet.runtime import PodRuntime
-    from kube_sandbox.types import JsonObject
 
 log = structlog.get_logger(__name__)
 
 
 class Kubelet:
-    """Runs until cancelled; a cancelled kubelet leaves everything as it is, like one whose machine lost its power.
+    """A kubelet that runs until its task is cancelled.
 
-    `hang` freezes it: no renewals, no status, no pod work; what is written stays. `resume` lets it go on.
+    Cancelling it cleans up nothing in the API, as if the machine had lost power. `hang` pauses all its API traffic,
+    including Lease renewals and status updates, until `resume` is called.
     """
 
     def __init__(
@@ -40,24 +41,24 @@ class Kubelet:
         runtime: PodRuntime,
         timings: KubeletTimings | None = None,
         *,
-        wall: Callable[[], datetime] | None = None,
+        wall_clock: Callable[[], datetime] | None = None,
     ) -> None:
-        """Prepare a kubelet.
+        """Create a kubelet.
 
         Args:
-            client: Under the node's own user name.
-            clock: Measures time.
-            node: How to register.
-            runtime: Runs containers.
-            timings: Its pace.
-            wall: What the machine believes to be the time.
+            client: A client with the node's user name.
+            clock: The sandbox clock.
+            node: The Node to register.
+            runtime: Runs the containers.
+            timings: The kubelet's delays.
+            wall_clock: Returns the machine's own time, which may be skewed. Defaults to the sandbox clock.
         """
         self._timings = timings or KubeletTimings()
         self._gate = Gate()
         gated = GatedClient(client, self._gate)
-        self.agent = NodeAgent(gated, clock, node, self._timings, wall=wall)
+        self.agent = NodeAgent(gated, clock, node, self._timings, wall_clock=wall_clock)
         events = EventRecorder(gated, clock, "kubelet", node.name)
-        self._around = Surroundings(gated, clock, runtime, self._timings, events, node.address)
+        self._worker_context = PodWorkerContext(gated, clock, runtime, self._timings, events, node.address)
         self._pods = Informer(
             gated,
             clock,
@@ -66,32 +67,32 @@ class Kubelet:
         )
         self._pods.on_change(self._pod_changed)
         self._workers: dict[str, PodWorker] = {}
-        self._group: asyncio.TaskGroup | None = None
+        self._task_group: asyncio.TaskGroup | None = None
 
     async def run(self) -> None:
-        """Register, then work until cancelled."""
+        """Register the node, then run until cancelled."""
         await self.agent.register()
         async with asyncio.TaskGroup() as group:
-            self._group = group
-            group.create_task(self.agent.keep_lease(), name=f"lease {self.agent.node.name}")
-            group.create_task(self.agent.keep_status(), name=f"status {self.agent.node.name}")
+            self._task_group = group
+            group.create_task(self.agent.run_lease_loop(), name=f"lease {self.agent.node.name}")
+            group.create_task(self.agent.run_status_loop(), name=f"status {self.agent.node.name}")
             group.create_task(self._pods.run(), name=f"pods {self.agent.node.name}")
 
     def hang(self) -> None:
-        """Freeze the kubelet: it says and hears nothing any more; containers go on."""
+        """Pause all API traffic of the kubelet. Running containers are not affected."""
         self._gate.close()
 
     def resume(self) -> None:
-        """Let a hung kubelet go on."""
+        """Resume a hung kubelet."""
         self._gate.open()
 
     @property
     def hung(self) -> bool:
-        """Whether it is frozen."""
+        """Whether the kubelet is hung."""
         return self._gate.closed
 
-    async def say_shutting_down(self) -> None:
-        """Graceful node shutdown: post Ready=False before the power goes."""
+    async def report_shutdown(self) -> None:
+        """Post Ready=False, as a kubelet does during a graceful node shutdown."""
         self.agent.set_ready(ready=False, reason="KubeletNotReady", message="node is shutting down")
         await self.agent.post_status()
 
@@ -99,22 +100,22 @@ class Kubelet:
         if new is None:
             worker = self._workers.get(objects.uid(old or {}))
             if worker is not None:
-                worker.vanish()
+                worker.mark_deleted()
             return
         worker = self._workers.get(objects.uid(new))
         if worker is not None:
             worker.update(new)
             return
-        assert self._group is not None, "pods are only heard of while the kubelet runs"
-        worker = PodWorker(new, self._around)
+        assert self._task_group is not None, "pod events only arrive while the kubelet is running"
+        worker = PodWorker(new, self._worker_context)
         self._workers[worker.uid] = worker
-        self._group.create_task(self._work(worker), name=f"pod {objects.namespace(new)}/{objects.name(new)}")
+        self._task_group.create_task(self._run_worker(worker), name=f"pod {objects.namespace(new)}/{objects.name(new)}")
 
-    async def _work(self, worker: PodWorker) -> None:
+    async def _run_worker(self, worker: PodWorker) -> None:
         try:
             await worker.run()
         except Exception:
-            # One pod that breaks its worker must not take the node with it.
+            # A failure in one pod worker must not stop the whole kubelet.
             log.exception("pod worker failed", node=self.agent.node.name, pod=worker.uid)
         finally:
             self._workers.pop(worker.uid, None)

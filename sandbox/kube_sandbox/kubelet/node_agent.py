@@ -1,4 +1,4 @@
-"""The node side of a kubelet: registration, Lease, status."""
+"""The node-level duties of a kubelet: registration, Lease renewal and status updates."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.client import MERGE_PATCH, STRATEGIC_PATCH, ApiClient
-from kube_sandbox.events import EventRecorder
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.framework.events import EventRecorder
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from datetime import datetime
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.types import JsonObject
 
 log = structlog.get_logger(__name__)
 
 _DEFAULT_CAPACITY: Final = {"cpu": "4", "memory": "16Gi", "pods": "110", "ephemeral-storage": "100Gi"}
-_HEALTHY: Final = {
+_HEALTHY_CONDITIONS: Final = {
     "MemoryPressure": ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
     "DiskPressure": ("KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
     "PIDPressure": ("KubeletHasSufficientPID", "kubelet has sufficient PID available"),
@@ -33,19 +33,19 @@ _HEALTHY: Final = {
 
 @dataclass(frozen=True, slots=True)
 class NodeSpec:
-    """How a kubelet registers its node.
+    """The Node that a kubelet registers.
 
     Attributes:
-        name: Name of the Node object.
-        labels: As `--node-labels`; hostname, arch and os are added.
-        annotations: Annotations at registration.
-        taints: As `--register-with-taints`.
-        provider_id: As `--provider-id`; empty for none.
-        capacity: Resource name to quantity.
-        allocatable: The same for pods; the capacity if empty.
-        address: InternalIP.
-        system_uuid: What the mainboard calls itself.
-        machine_id: What the installed operating system calls itself; copied with a disk.
+        name: The name of the Node object.
+        labels: Like `--node-labels`. The hostname, arch and os labels are added automatically.
+        annotations: Annotations set at registration.
+        taints: Like `--register-with-taints`.
+        provider_id: Like `--provider-id`. Empty for none.
+        capacity: Quantities by resource name.
+        allocatable: Quantities available to pods. Defaults to the capacity.
+        address: The node's InternalIP.
+        system_uuid: The hardware UUID, reported as `nodeInfo.systemUUID`.
+        machine_id: The ID of the OS installation, reported as `nodeInfo.machineID`. Cloned disks share it.
     """
 
     name: str
@@ -62,17 +62,17 @@ class NodeSpec:
 
 @dataclass(frozen=True, slots=True)
 class KubeletTimings:
-    """Seconds, with kubelet's own defaults; `scaled` makes everything faster by one factor.
+    """Kubelet delays in seconds. The defaults follow the real kubelet.
 
     Attributes:
-        lease_renew: Between renewals of the Lease.
-        lease_duration: leaseDurationSeconds (rounded up to whole seconds: the API takes nothing else).
-        status_check: Between looks at the own node.
-        status_report: Between reports of an unchanged status, which move the heartbeat times.
-        ready_after: From registration until Ready=True (runtime and network come up).
-        register_retry: Between attempts to register.
-        restart_backoff: First pause before a container is restarted; doubles up to 30 times that.
-        prepare_retry: Between attempts to start a pod that lacks a Secret or ConfigMap.
+        lease_renew: Interval between Lease renewals.
+        lease_duration: The Lease's `leaseDurationSeconds`, rounded to a whole number of at least 1.
+        status_check: Interval between checks of whether the node status needs an update.
+        status_report: Interval between reports of an unchanged status, which update the heartbeat times.
+        ready_after: Time from registration until Ready=True.
+        register_retry: Interval between registration attempts.
+        restart_backoff: Initial delay before restarting a container. It doubles, up to 30 times this value.
+        prepare_retry: Interval between attempts to start a pod whose Secret or ConfigMap is missing.
     """
 
     lease_renew: float = 10.0
@@ -85,15 +85,15 @@ class KubeletTimings:
     prepare_retry: float = 2.0
 
     def scaled(self, factor: float) -> KubeletTimings:
-        """Every time divided by the factor."""
+        """Return a copy with every delay divided by `factor`."""
         return replace(self, **{item.name: getattr(self, item.name) / factor for item in fields(self)})
 
 
 class NodeAgent:
-    """Registers a node and speaks for it.
+    """Registers a node and keeps its Lease and status up to date.
 
-    Like a real kubelet it registers once per start: a Node that is deleted while it runs is not made again, and
-    neither is its Lease. An existing Node is taken over as it is, with its labels, taints and providerID.
+    Like a real kubelet, it registers only once per start. If the Node is deleted later, neither the Node nor its Lease
+    is recreated. An existing Node is reused with its labels, taints and providerID.
     """
 
     def __init__(
@@ -103,34 +103,34 @@ class NodeAgent:
         node: NodeSpec,
         timings: KubeletTimings,
         *,
-        wall: Callable[[], datetime] | None = None,
+        wall_clock: Callable[[], datetime] | None = None,
     ) -> None:
-        """Prepare an agent.
+        """Create an agent.
 
         Args:
-            client: Under the node's own user name.
-            clock: Measures time.
-            node: How to register.
-            timings: Its pace.
-            wall: What the machine believes to be the time; the clock's by default.
+            client: A client with the node's user name.
+            clock: The sandbox clock.
+            node: The Node to register.
+            timings: The kubelet's delays.
+            wall_clock: Returns the machine's own time, which may be skewed. Defaults to the sandbox clock.
         """
         self._client = client
         self._clock = clock
         self.node = node
         self._timings = timings
-        self._wall = wall or clock.now
+        self._wall_clock = wall_clock or clock.now
         self._events = EventRecorder(client, clock, "kubelet", node.name)
         self._boot_id = secrets.token_hex(16)
         self._path = resources.path(resources.NODES, name=node.name)
         self._ready: tuple[bool, str, str] = (False, "KubeletNotReady", "container runtime network not ready")
         self.pressures: frozenset[str] = frozenset()
-        """Conditions beside Ready that this kubelet says are True, such as DiskPressure."""
+        """Condition types other than Ready to report as True, such as DiskPressure."""
         self.registered = False
         self.became_ready = asyncio.Event()
-        self._reported = clock.monotonic()
+        self._last_report_time = clock.monotonic()
 
     async def register(self) -> None:
-        """Make the Node, or take over the one that is there; repeats until it succeeds."""
+        """Create the Node or reuse the existing one, retrying until it succeeds."""
         while not self.registered:
             try:
                 await self._register()
@@ -156,7 +156,7 @@ class NodeAgent:
                 },
             },
             "spec": spec,
-            "status": self._status(None),
+            "status": self._build_status(None),
         }
         try:
             await self._client.create(resources.path(resources.NODES), body)
@@ -181,23 +181,25 @@ class NodeAgent:
         }
 
     def set_ready(self, *, ready: bool, reason: str = "", message: str = "") -> None:
-        """What the next status says."""
+        """Set the Ready condition for the next status update."""
         defaults = ("KubeletReady", "kubelet is posting ready status") if ready else ("KubeletNotReady", "not ready")
         self._ready = (ready, reason or defaults[0], message or defaults[1])
 
-    def _status(self, live: JsonObject | None) -> JsonObject:
-        """The status as this kubelet sees it; transition times of an unchanged condition are kept."""
-        now = objects.stamp(self._wall())
+    def _build_status(self, live: JsonObject | None) -> JsonObject:
+        """Build the node status, keeping the transition times of unchanged conditions."""
+        now = objects.format_time(self._wall_clock())
         ready, reason, message = self._ready
-        texts = {kind: ("False", *text) for kind, text in _HEALTHY.items()}
-        texts |= {kind: ("True", f"KubeletHas{kind}", "under pressure") for kind in self.pressures}
-        texts["Ready"] = ("True" if ready else "False", reason, message)
+        condition_values = {kind: ("False", *text) for kind, text in _HEALTHY_CONDITIONS.items()}
+        condition_values |= {kind: ("True", f"KubeletHas{kind}", "under pressure") for kind in self.pressures}
+        condition_values["Ready"] = ("True" if ready else "False", reason, message)
         conditions: list[JsonObject] = []
-        for kind, (value, why, text) in texts.items():
-            known = objects.condition(live, kind) if live is not None else None
-            moved = known["lastTransitionTime"] if known is not None and known.get("status") == value else now
-            entry = {"type": kind, "status": value, "reason": why, "message": text}
-            conditions.append({**entry, "lastHeartbeatTime": now, "lastTransitionTime": moved})
+        for kind, (value, condition_reason, text) in condition_values.items():
+            existing = objects.condition(live, kind) if live is not None else None
+            transition_time = (
+                existing["lastTransitionTime"] if existing is not None and existing.get("status") == value else now
+            )
+            entry = {"type": kind, "status": value, "reason": condition_reason, "message": text}
+            conditions.append({**entry, "lastHeartbeatTime": now, "lastTransitionTime": transition_time})
         return {
             "addresses": [
                 {"type": "InternalIP", "address": self.node.address},
@@ -221,26 +223,26 @@ class NodeAgent:
         }
 
     async def post_status(self) -> None:
-        """Write the status if it differs from what the server has; heartbeat times alone are no difference."""
+        """Write the node status if it has changed or if the periodic report is due."""
         live = await self._client.get(self._path)
-        wanted = self._status(live)
-        present = objects.status(live)
-        booted = (present.get("nodeInfo") or {}).get("bootID")
-        if booted and booted != self._boot_id:
+        desired = self._build_status(live)
+        current = objects.status(live)
+        previous_boot_id = (current.get("nodeInfo") or {}).get("bootID")
+        if previous_boot_id and previous_boot_id != self._boot_id:
             text = f"Node {self.node.name} has been rebooted, boot id: {self._boot_id}"
             await self._events.record(live, "Warning", "Rebooted", text)
-        due = self._clock.monotonic() - self._reported >= self._timings.status_report
+        due = self._clock.monotonic() - self._last_report_time >= self._timings.status_report
         if (
             not due
-            and all(present.get(name) == wanted[name] for name in ("capacity", "allocatable", "nodeInfo"))
-            and all(_says(present, item) for item in wanted["conditions"])
+            and all(current.get(name) == desired[name] for name in ("capacity", "allocatable", "nodeInfo"))
+            and all(_has_condition(current, item) for item in desired["conditions"])
         ):
             return
-        await self._client.patch(f"{self._path}/status", {"status": wanted}, STRATEGIC_PATCH)
-        self._reported = self._clock.monotonic()
+        await self._client.patch(f"{self._path}/status", {"status": desired}, STRATEGIC_PATCH)
+        self._last_report_time = self._clock.monotonic()
 
-    async def keep_status(self) -> None:
-        """Post a status at once, again when the node is ready, and then whenever it differs."""
+    async def run_status_loop(self) -> None:
+        """Post the initial status, become ready after `ready_after`, and then keep the status up to date."""
         await self._try(self.post_status)
         await self._clock.sleep(self._timings.ready_after)
         self.set_ready(ready=True)
@@ -249,15 +251,15 @@ class NodeAgent:
                 self.became_ready.set()
             await self._clock.sleep(self._timings.status_check)
 
-    async def keep_lease(self) -> None:
-        """Renew the Lease for ever; make it once, with the Node as owner."""
+    async def run_lease_loop(self) -> None:
+        """Renew the node's Lease until cancelled, creating it if it is missing."""
         while True:
-            await self._try(self._renew)
+            await self._try(self._renew_lease)
             await self._clock.sleep(self._timings.lease_renew)
 
-    async def _renew(self) -> None:
-        target = resources.path(resources.LEASES, resources.NODE_LEASES, self.node.name)
-        renewed = objects.micro_stamp(self._wall())
+    async def _renew_lease(self) -> None:
+        target = resources.path(resources.LEASES, resources.NODE_LEASE_NAMESPACE, self.node.name)
+        renewed = objects.format_micro_time(self._wall_clock())
         try:
             await self._client.patch(target, {"spec": {"renewTime": renewed}}, MERGE_PATCH)
         except ApiStatusError as error:
@@ -265,7 +267,7 @@ class NodeAgent:
                 raise
         else:
             return
-        # Without its Node a Lease would have no owner: then none is made (the answer is 404, and tried again later).
+        # The Lease is owned by the Node. If the Node is gone, this raises 404 and no Lease is created.
         node = await self._client.get(self._path)
         owner = {"apiVersion": "v1", "kind": "Node", "name": self.node.name, "uid": objects.uid(node)}
         body: JsonObject = {
@@ -273,7 +275,7 @@ class NodeAgent:
             "kind": "Lease",
             "metadata": {
                 "name": self.node.name,
-                "namespace": resources.NODE_LEASES,
+                "namespace": resources.NODE_LEASE_NAMESPACE,
                 "ownerReferences": [owner],
             },
             "spec": {
@@ -282,20 +284,20 @@ class NodeAgent:
                 "renewTime": renewed,
             },
         }
-        await self._client.create(resources.path(resources.LEASES, resources.NODE_LEASES), body)
+        await self._client.create(resources.path(resources.LEASES, resources.NODE_LEASE_NAMESPACE), body)
 
     async def _try(self, action: Callable[[], Awaitable[None]]) -> bool:
-        """Whether it worked: a kubelet outlives an API server that is away or refuses."""
+        """Run an action and return whether it succeeded. A kubelet must survive API errors and outages."""
         try:
             await action()
         except (ApiStatusError, OSError) as error:
-            log.debug("node agent", node=self.node.name, error=str(error))
+            log.debug("kubelet API call failed", node=self.node.name, error=str(error))
             return False
         return True
 
 
-def _says(present: JsonObject, wanted: JsonObject) -> bool:
+def _has_condition(current: JsonObject, desired: JsonObject) -> bool:
     return any(
-        all(item.get(name) == wanted[name] for name in ("type", "status", "reason", "message"))
-        for item in present.get("conditions") or []
+        all(item.get(name) == desired[name] for name in ("type", "status", "reason", "message"))
+        for item in current.get("conditions") or []
     )

@@ -1,51 +1,51 @@
-"""A pod's status from the states of its containers. Pure."""
+"""Pure functions that compute a pod's status from the states of its containers."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from kube_sandbox.kubelet.runtime import Exit
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.kubelet.runtime import ContainerExit
 
 
 @dataclass
 class ContainerState:
-    """What a kubelet knows of one container.
+    """The kubelet's view of one container.
 
     Attributes:
-        name: The container.
-        image: As written in the pod.
-        waiting: Reason and message while it does not run.
-        started_at: Since when it runs, or ran last.
-        exit: How it ended; None while it runs or waits.
-        last: How the run before ended, for a restarted container.
-        ready: Whether it passed its readiness.
-        restarts: How often it was started again.
+        name: The container's name.
+        image: The image from the pod spec.
+        waiting: The reason and message while the container is waiting, otherwise None.
+        started_at: When the current or latest run started.
+        exit: How the container terminated, or None while it is running or waiting.
+        last_exit: How the previous run terminated, if the container was restarted.
+        ready: Whether the container has become ready.
+        restarts: The restart count.
     """
 
     name: str
     image: str = ""
     waiting: tuple[str, str] | None = ("ContainerCreating", "")
     started_at: datetime | None = None
-    exit: Exit | None = None
-    last: Exit | None = None
+    exit: ContainerExit | None = None
+    last_exit: ContainerExit | None = None
     ready: bool = False
     restarts: int = 0
     container_id: str = field(default="")
 
     @property
     def running(self) -> bool:
-        """True between start and end."""
+        """Whether the container is running."""
         return self.waiting is None and self.exit is None
 
     def to_json(self) -> JsonObject:
-        """The entry of containerStatuses."""
+        """Return the container's entry for `status.containerStatuses`."""
         body: JsonObject = {
             "name": self.name,
             "image": self.image,
@@ -57,8 +57,8 @@ class ContainerState:
         }
         if self.container_id:
             body["containerID"] = self.container_id
-        if self.last is not None:
-            body["lastState"] = {"terminated": _terminated(self.last, None)}
+        if self.last_exit is not None:
+            body["lastState"] = {"terminated": _terminated(self.last_exit, None)}
         return body
 
     def _state(self) -> JsonObject:
@@ -70,37 +70,37 @@ class ContainerState:
             reason, message = self.waiting
             return {"waiting": {"reason": reason, **({"message": message} if message else {})}}
         assert self.started_at is not None
-        return {"running": {"startedAt": objects.stamp(self.started_at)}}
+        return {"running": {"startedAt": objects.format_time(self.started_at)}}
 
 
-def _terminated(ended: Exit, started_at: datetime | None) -> JsonObject:
+def _terminated(result: ContainerExit, started_at: datetime | None) -> JsonObject:
     body: JsonObject = {
-        "exitCode": ended.code,
-        "reason": ended.reason or ("Completed" if ended.code == 0 else "Error"),
-        "startedAt": objects.stamp(started_at or ended.finished_at),
-        "finishedAt": objects.stamp(ended.finished_at),
+        "exitCode": result.code,
+        "reason": result.reason or ("Completed" if result.code == 0 else "Error"),
+        "startedAt": objects.format_time(started_at or result.finished_at),
+        "finishedAt": objects.format_time(result.finished_at),
     }
-    if ended.message:
-        body["message"] = ended.message
+    if result.message:
+        body["message"] = result.message
     return body
 
 
-def will_restart(policy: str, ended: Exit) -> bool:
-    """Whether restartPolicy starts an ended container again."""
-    return policy == "Always" or (policy == "OnFailure" and ended.code != 0)
+def will_restart(policy: str, result: ContainerExit) -> bool:
+    """Return whether the restart policy restarts a container that exited this way."""
+    return policy == "Always" or (policy == "OnFailure" and result.code != 0)
 
 
 def pod_phase(policy: str, states: list[ContainerState], *, stopping: bool) -> str:
-    """status.phase.
+    """Return the pod's `status.phase`.
 
     Args:
-        policy: restartPolicy.
-        states: The main containers.
-        stopping: True when nothing will be started again (the pod is being deleted or was stopped).
+        policy: The pod's restartPolicy.
+        states: The states of the main containers.
+        stopping: True if no container will be restarted, because the pod is being deleted or was stopped.
     """
-    ended = [state.exit for state in states if state.exit is not None]
-    if len(ended) == len(states) and (stopping or not any(will_restart(policy, one) for one in ended)):
-        return "Failed" if any(one.code != 0 for one in ended) else "Succeeded"
+    exits = [state.exit for state in states if state.exit is not None]
+    if len(exits) == len(states) and (stopping or not any(will_restart(policy, result) for result in exits)):
+        return "Failed" if any(result.code != 0 for result in exits) else "Succeeded"
     if all(state.waiting is not None and state.restarts == 0 for state in states):
         return "Pending"
     return "Running"
@@ -115,37 +115,46 @@ def pod_status(
     address: str,
     now: datetime,
 ) -> JsonObject:
-    """The status to post. Transition times of unchanged conditions are kept; PodScheduled is left alone.
+    """Return the pod status to post.
+
+    Unchanged conditions keep their transition times. The PodScheduled condition is left to the scheduler.
 
     Args:
-        pod: The pod as last seen.
-        states: Main containers.
-        init_states: Init containers.
-        phase: From `pod_phase`.
-        address: hostIP and podIP.
-        now: The machine's time.
+        pod: The latest known state of the pod.
+        states: The states of the main containers.
+        init_states: The states of the init containers.
+        phase: The result of `pod_phase`.
+        address: Used as both hostIP and podIP.
+        now: The current time.
     """
-    stamp = objects.stamp(now)
+    timestamp = objects.format_time(now)
     initialized = all(state.exit is not None and state.exit.code == 0 for state in init_states)
     ready = phase == "Running" and all(state.ready and state.running for state in states)
     unready = [state.name for state in states if not (state.ready and state.running)]
-    why: JsonObject = {}
+    not_ready_fields: JsonObject = {}
     if phase in objects.FINISHED_PHASES:
-        why = {"reason": "PodCompleted" if phase == "Succeeded" else "PodFailed"}
+        not_ready_fields = {"reason": "PodCompleted" if phase == "Succeeded" else "PodFailed"}
     elif not ready:
-        why = {"reason": "ContainersNotReady", "message": f"containers with unready status: [{' '.join(unready)}]"}
-    texts: dict[str, tuple[bool, JsonObject]] = {
+        not_ready_fields = {
+            "reason": "ContainersNotReady",
+            "message": f"containers with unready status: [{' '.join(unready)}]",
+        }
+    condition_values: dict[str, tuple[bool, JsonObject]] = {
         "PodReadyToStartContainers": (phase == "Running", {}),
         "Initialized": (initialized, {} if initialized else {"reason": "ContainersNotInitialized"}),
-        "ContainersReady": (ready, why),
-        "Ready": (ready, why),
+        "ContainersReady": (ready, not_ready_fields),
+        "Ready": (ready, not_ready_fields),
     }
     conditions = []
-    for kind, (value, more) in texts.items():
-        word = "True" if value else "False"
-        known = objects.condition(pod, kind)
-        moved = known.get("lastTransitionTime") if known is not None and known.get("status") == word else None
-        conditions.append({"type": kind, "status": word, "lastTransitionTime": moved or stamp, **more})
+    for kind, (value, extra_fields) in condition_values.items():
+        status = "True" if value else "False"
+        existing = objects.condition(pod, kind)
+        transition_time = (
+            existing.get("lastTransitionTime") if existing is not None and existing.get("status") == status else None
+        )
+        conditions.append(
+            {"type": kind, "status": status, "lastTransitionTime": transition_time or timestamp, **extra_fields}
+        )
     body: JsonObject = {
         "phase": phase,
         "conditions": conditions,
@@ -153,7 +162,7 @@ def pod_status(
         "hostIPs": [{"ip": address}],
         "podIP": address,
         "podIPs": [{"ip": address}],
-        "startTime": objects.status(pod).get("startTime") or stamp,
+        "startTime": objects.status(pod).get("startTime") or timestamp,
         "containerStatuses": [state.to_json() for state in states],
     }
     if init_states:

@@ -1,4 +1,4 @@
-"""One pod on one node, from its binding to its end."""
+"""Runs one pod on a node, from binding to deletion."""
 
 from __future__ import annotations
 
@@ -9,29 +9,29 @@ from typing import TYPE_CHECKING, Any, Final
 
 import structlog
 
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.client import STRATEGIC_PATCH, ApiClient
 from kube_sandbox.kubelet.pod_status import ContainerState, pod_phase, pod_status, will_restart
-from kube_sandbox.kubelet.runtime import ContainerRun, Exit, NotReadyYetError, PodRuntime, StartError
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, PodRuntime, RunningContainer, StartError
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.events import EventRecorder
+    from kube_sandbox.framework.events import EventRecorder
     from kube_sandbox.kubelet.node_agent import KubeletTimings
-    from kube_sandbox.types import JsonObject
 
 log = structlog.get_logger(__name__)
 
-_PAST_DEADLINE: Final = "Pod was active on the node longer than the specified deadline"
-_FORCED_GRACE: Final = 2.0
-"""Containers of a pod whose object vanished (force deletion) get this long, as a kubelet gives them."""
-_LONGEST_BACKOFF_FACTOR: Final = 30
+_DEADLINE_EXCEEDED_MESSAGE: Final = "Pod was active on the node longer than the specified deadline"
+_FORCE_DELETE_GRACE: Final = 2.0
+"""Grace period in seconds for the containers of a force-deleted pod, as in the real kubelet."""
+_MAX_BACKOFF_FACTOR: Final = 30
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings:
-    """What every pod worker of a kubelet shares."""
+class PodWorkerContext:
+    """The dependencies that all pod workers of a kubelet share."""
 
     client: ApiClient
     clock: SandboxClock
@@ -42,30 +42,30 @@ class Surroundings:
 
 
 class PodWorker:
-    """Runs a pod until its containers have ended or it is deleted, and reports what happens.
+    """Runs a pod's containers and reports the pod's status.
 
-    `update` tells it the newest state of the object, `vanish` that the object is gone. The worker ends when there is
-    nothing more to do for the pod; `run` may be cancelled at any time, like a machine that loses its power.
+    The kubelet calls `update` when the Pod object changes and `mark_deleted` when it is gone. `run` may be cancelled at
+    any time, which simulates a power loss.
     """
 
-    def __init__(self, pod: JsonObject, around: Surroundings) -> None:
-        """Prepare a worker for a pod that is bound to the node."""
+    def __init__(self, pod: JsonObject, context: PodWorkerContext) -> None:
+        """Create a worker for a pod that is bound to the node."""
         self._pod = pod
-        self._around = around
+        self._context = context
         self._changed = asyncio.Event()
-        self._vanished = False
+        self._deleted = False
         self._stopping = False
-        self._interrupted = False
-        self._verdict: JsonObject = {}
-        self._runs: dict[str, ContainerRun] = {}
+        self._rebooted = False
+        self._failure_fields: JsonObject = {}
+        self._runs: dict[str, RunningContainer] = {}
         spec = objects.spec(pod)
-        self._policy = str(spec.get("restartPolicy") or "Always")
-        self._init = [self._state(container) for container in spec.get("initContainers") or []]
-        self._main = [self._state(container) for container in spec["containers"]]
-        self._posting = asyncio.Lock()
+        self._restart_policy = str(spec.get("restartPolicy") or "Always")
+        self._init_states = [self._initial_state(container) for container in spec.get("initContainers") or []]
+        self._main_states = [self._initial_state(container) for container in spec["containers"]]
+        self._status_lock = asyncio.Lock()
 
-    def _state(self, container: JsonObject) -> ContainerState:
-        known = next(
+    def _initial_state(self, container: JsonObject) -> ContainerState:
+        reported = next(
             (
                 entry
                 for field in ("containerStatuses", "initContainerStatuses")
@@ -75,145 +75,149 @@ class PodWorker:
             None,
         )
         state = ContainerState(container["name"], str(container.get("image") or ""))
-        if known is not None and "waiting" not in (known.get("state") or {"waiting": {}}):
-            # It ran before this kubelet started: the machine was rebooted under it.
-            state.restarts = int(known.get("restartCount") or 0) + 1
-            self._interrupted = True
+        if reported is not None and "waiting" not in (reported.get("state") or {"waiting": {}}):
+            # The container ran before this kubelet started, so the machine has rebooted.
+            state.restarts = int(reported.get("restartCount") or 0) + 1
+            self._rebooted = True
         return state
 
     @property
     def uid(self) -> str:
-        """The pod's uid."""
+        """The pod's UID."""
         return objects.uid(self._pod)
 
     def update(self, pod: JsonObject) -> None:
-        """The object changed."""
+        """Give the worker the latest version of the Pod object."""
         self._pod = pod
         self._changed.set()
 
-    def vanish(self) -> None:
-        """The object is gone: containers are stopped and nothing is reported any more."""
-        self._vanished = True
+    def mark_deleted(self) -> None:
+        """Record that the Pod object is gone. The worker stops the containers and posts no more status."""
+        self._deleted = True
         self._changed.set()
 
     async def run(self) -> None:
-        """See the class."""
+        """Run the pod, and return once its object is gone and its files are cleaned up."""
         if not objects.is_finished_pod(self._pod):
-            if self._interrupted and self._policy == "Never":
-                self._stopping = True  # What ran before the reboot is lost, and nothing may start it again.
+            if self._rebooted and self._restart_policy == "Never":
+                self._stopping = True  # The reboot killed the containers, and they must not restart.
             else:
                 await self._run_containers()
         await self._finish()
 
     async def _run_containers(self) -> None:
-        life = asyncio.ensure_future(self._live())
-        ending = asyncio.ensure_future(self._must_end())
+        containers_task = asyncio.ensure_future(self._run_init_and_main())
+        termination = asyncio.ensure_future(self._wait_for_termination())
         try:
-            await asyncio.wait({life, ending}, return_when=asyncio.FIRST_COMPLETED)
-            if ending.done() and not life.done():
-                if not (self._vanished or objects.is_deleting(self._pod)):
-                    self._verdict = {"reason": "DeadlineExceeded", "message": _PAST_DEADLINE}
-                await self._stop(life)
-            if not life.cancelled():
-                life.result()
+            await asyncio.wait({containers_task, termination}, return_when=asyncio.FIRST_COMPLETED)
+            if termination.done() and not containers_task.done():
+                if not (self._deleted or objects.is_deleting(self._pod)):
+                    self._failure_fields = {"reason": "DeadlineExceeded", "message": _DEADLINE_EXCEEDED_MESSAGE}
+                await self._stop(containers_task)
+            if not containers_task.cancelled():
+                containers_task.result()
         finally:
-            ending.cancel()
-            life.cancel()
-            await asyncio.gather(ending, life, return_exceptions=True)
+            termination.cancel()
+            containers_task.cancel()
+            await asyncio.gather(termination, containers_task, return_exceptions=True)
 
-    async def _must_end(self) -> None:
-        """Returns when the pod is being deleted, is gone, or has used up its activeDeadlineSeconds."""
+    async def _wait_for_termination(self) -> None:
+        """Wait until the pod is terminating, is gone, or has exceeded its activeDeadlineSeconds."""
         seconds = objects.spec(self._pod).get("activeDeadlineSeconds")
-        limit = asyncio.ensure_future(self._around.clock.sleep(float(seconds))) if seconds is not None else None
+        deadline = asyncio.ensure_future(self._context.clock.sleep(float(seconds))) if seconds is not None else None
         try:
-            while not (self._vanished or objects.is_deleting(self._pod)):
+            while not (self._deleted or objects.is_deleting(self._pod)):
                 self._changed.clear()
                 change = asyncio.ensure_future(self._changed.wait())
                 try:
-                    await asyncio.wait({change, limit} if limit else {change}, return_when=asyncio.FIRST_COMPLETED)
+                    await asyncio.wait(
+                        {change, deadline} if deadline else {change}, return_when=asyncio.FIRST_COMPLETED
+                    )
                 finally:
                     change.cancel()
-                if limit is not None and limit.done():
+                if deadline is not None and deadline.done():
                     return
         finally:
-            if limit is not None:
-                limit.cancel()
+            if deadline is not None:
+                deadline.cancel()
 
-    async def _live(self) -> None:
+    async def _run_init_and_main(self) -> None:
         if not await self._prepare():
             return
-        for container, state in zip(objects.spec(self._pod).get("initContainers") or [], self._init, strict=True):
+        for container, state in zip(
+            objects.spec(self._pod).get("initContainers") or [], self._init_states, strict=True
+        ):
             state.waiting = ("PodInitializing", "")
             await self._run_container(container, state, init=True)
             if state.exit is None or state.exit.code != 0:
-                for main in self._main:
+                for main in self._main_states:
                     main.waiting = main.waiting or ("PodInitializing", "")
                 return
         containers = objects.spec(self._pod)["containers"]
         async with asyncio.TaskGroup() as group:
-            for container, state in zip(containers, self._main, strict=True):
+            for container, state in zip(containers, self._main_states, strict=True):
                 group.create_task(self._run_container(container, state, init=False))
 
     async def _prepare(self) -> bool:
-        """Wait for what the pod mounts; False when it is to end before it began."""
-        await self._post()
+        """Wait until the pod's volumes and configuration are available. Return False if it is stopped first."""
+        await self._post_status()
         while not self._stopping:
             try:
-                await self._around.runtime.prepare(self._pod)
+                await self._context.runtime.prepare(self._pod)
             except NotReadyYetError as error:
-                for state in self._main:
+                for state in self._main_states:
                     state.waiting = (error.waiting, str(error))
-                await self._post()
-                await self._around.events.record(self._pod, "Warning", error.event, str(error))
-                await self._around.clock.sleep(self._around.timings.prepare_retry)
+                await self._post_status()
+                await self._context.events.record(self._pod, "Warning", error.event, str(error))
+                await self._context.clock.sleep(self._context.timings.prepare_retry)
             else:
                 return not self._stopping
         return False
 
     async def _run_container(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
-        policy = "OnFailure" if init and self._policy == "Always" else self._policy
+        policy = "OnFailure" if init and self._restart_policy == "Always" else self._restart_policy
         failures = 0
         while not self._stopping:
             await self._run_once(container, state, init=init)
-            await self._post()
-            ended = state.exit
-            if ended is None or not self._restarts(policy, ended):
+            await self._post_status()
+            result = state.exit
+            if result is None or not self._should_restart(policy, result):
                 return
             failures += 1
-            base = self._around.timings.restart_backoff
-            pause = 0.0 if failures == 1 else min(base * 2 ** (failures - 2), base * _LONGEST_BACKOFF_FACTOR)
-            if pause:
-                state.last, state.exit = ended, None
-                state.waiting = ("CrashLoopBackOff", f"back-off {pause:g}s restarting failed container={state.name}")
-                await self._post()
-                await self._around.clock.sleep(pause)
+            base = self._context.timings.restart_backoff
+            backoff = 0.0 if failures == 1 else min(base * 2 ** (failures - 2), base * _MAX_BACKOFF_FACTOR)
+            if backoff:
+                state.last_exit, state.exit = result, None
+                state.waiting = ("CrashLoopBackOff", f"back-off {backoff:g}s restarting failed container={state.name}")
+                await self._post_status()
+                await self._context.clock.sleep(backoff)
             state.restarts += 1
-            state.last, state.exit, state.waiting = ended, None, None
+            state.last_exit, state.exit, state.waiting = result, None, None
 
-    def _restarts(self, policy: str, ended: Exit) -> bool:
-        return not self._stopping and will_restart(policy, ended)
+    def _should_restart(self, policy: str, result: ContainerExit) -> bool:
+        return not self._stopping and will_restart(policy, result)
 
     async def _run_once(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
-        clock = self._around.clock
+        clock = self._context.clock
         try:
             run = await self._start(container, state.restarts)
         except StartError as error:
             state.started_at = clock.now()
             state.waiting = None
-            state.exit = Exit(error.exit_code, clock.now(), error.reason, error.message)
-            await self._around.events.record(self._pod, "Warning", "Failed", f"Error: {error.message}")
+            state.exit = ContainerExit(error.exit_code, clock.now(), error.reason, error.message)
+            await self._context.events.record(self._pod, "Warning", "Failed", f"Error: {error.message}")
             return
         self._runs[state.name] = run
         state.waiting, state.exit, state.ready = None, None, False
         state.started_at = clock.now()
         state.container_id = f"sandbox://{self.uid}/{state.name}/{state.restarts}"
         if not init:
-            delay = self._around.runtime.ready_delay(self._pod)
-            readiness = asyncio.ensure_future(self._get_ready(state, delay))
+            delay = self._context.runtime.ready_delay(self._pod)
+            readiness = asyncio.ensure_future(self._become_ready(state, delay))
         else:
             readiness = None
         try:
-            await self._post()
+            await self._post_status()
             state.exit = await run.wait()
         finally:
             if readiness is not None:
@@ -221,9 +225,9 @@ class PodWorker:
             del self._runs[state.name]
         state.ready = False
 
-    async def _start(self, container: JsonObject, attempt: int) -> ContainerRun:
-        """Start a container; one that is being started while the pod ends is ended as well."""
-        starting = asyncio.ensure_future(self._around.runtime.start(self._pod, container, attempt))
+    async def _start(self, container: JsonObject, attempt: int) -> RunningContainer:
+        """Start a container. If this is cancelled midway, wait for the start and then stop the container."""
+        starting = asyncio.ensure_future(self._context.runtime.start(self._pod, container, attempt))
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
@@ -231,38 +235,38 @@ class PodWorker:
                 await (await starting).stop(0)
             raise
 
-    async def _get_ready(self, state: ContainerState, delay: float | None) -> None:
+    async def _become_ready(self, state: ContainerState, delay: float | None) -> None:
         if delay is None:
             return
         if delay > 0:
-            await self._around.clock.sleep(delay)
+            await self._context.clock.sleep(delay)
         state.ready = True
-        await self._post()
+        await self._post_status()
 
-    async def _stop(self, life: asyncio.Future[None]) -> None:
-        """End the containers: within the grace period, which may shrink on the way."""
+    async def _stop(self, containers_task: asyncio.Future[None]) -> None:
+        """Stop the containers within the grace period, which a later delete may shorten."""
         self._stopping = True
-        while not life.done():
-            grace = self._time_left()
+        while not containers_task.done():
+            grace = self._grace_period()
             self._changed.clear()
             runs = list(self._runs.values())
             if not runs:
-                # Nothing runs now: a pause or a preparation is not waited for.
-                life.cancel()
+                # No container is running, so cancel any restart backoff or volume setup.
+                containers_task.cancel()
                 with contextlib.suppress(asyncio.CancelledError):
-                    await life
+                    await containers_task
                 return
             stops: asyncio.Future[list[None]] = asyncio.gather(*(run.stop(grace) for run in runs))
             try:
-                while not stops.done() and self._time_left() >= grace:
-                    await self._stopped_or_changed(stops)
+                while not stops.done() and self._grace_period() >= grace:
+                    await self._wait_for_stop_or_change(stops)
                 if stops.done():
-                    await asyncio.wait({life})
+                    await asyncio.wait({containers_task})
             finally:
                 stops.cancel()
                 await asyncio.gather(stops, return_exceptions=True)
 
-    async def _stopped_or_changed(self, stops: asyncio.Future[list[None]]) -> None:
+    async def _wait_for_stop_or_change(self, stops: asyncio.Future[list[None]]) -> None:
         self._changed.clear()
         change = asyncio.ensure_future(self._changed.wait())
         try:
@@ -271,100 +275,103 @@ class PodWorker:
         finally:
             change.cancel()
 
-    def _time_left(self) -> float:
-        """What containers get to end by themselves, in seconds."""
-        if self._vanished:
-            return _FORCED_GRACE
-        found = objects.metadata(self._pod).get("deletionGracePeriodSeconds")
-        if found is None:
-            found = objects.spec(self._pod).get("terminationGracePeriodSeconds", 30)
-        return float(found)
+    def _grace_period(self) -> float:
+        """Return the current termination grace period in seconds."""
+        if self._deleted:
+            return _FORCE_DELETE_GRACE
+        seconds = objects.metadata(self._pod).get("deletionGracePeriodSeconds")
+        if seconds is None:
+            seconds = objects.spec(self._pod).get("terminationGracePeriodSeconds", 30)
+        return float(seconds)
 
     async def _finish(self) -> None:
-        """Report the end; remove the object if it was waiting for its containers."""
-        if not self._vanished and not objects.is_finished_pod(self._pod):
-            self._settle_unstarted()
-            await self._post(final=True)
-        while not self._vanished and not objects.is_deleting(self._pod):
-            # Finished, but still there: its output stays readable until somebody deletes it.
+        """Post the final status, wait for the pod to be deleted, and then remove its object and files."""
+        if not self._deleted and not objects.is_finished_pod(self._pod):
+            self._mark_unfinished_as_killed()
+            await self._post_status(final=True)
+        while not self._deleted and not objects.is_deleting(self._pod):
+            # Keep the logs of a finished pod available until the pod is deleted.
             self._changed.clear()
             await self._changed.wait()
-        if not self._vanished:
-            await self._remove()
-            while not self._vanished:
+        if not self._deleted:
+            await self._delete_pod_object()
+            while not self._deleted:
                 self._changed.clear()
                 await self._changed.wait()
-        await self._around.runtime.forget(self._pod)
+        await self._context.runtime.forget(self._pod)
 
-    def _settle_unstarted(self) -> None:
-        """Containers that never ran, or whose end was not seen, are reported as killed."""
+    def _mark_unfinished_as_killed(self) -> None:
+        """Report containers that never ran, or whose exit was not observed, as killed."""
         if not self._stopping:
             return
-        now = self._around.clock.now()
-        for state in self._main:
+        now = self._context.clock.now()
+        for state in self._main_states:
             if state.exit is None:
                 reason, text = "ContainerStatusUnknown", "the pod was stopped before this container ended by itself"
-                state.exit = Exit(137, now, reason, text)
+                state.exit = ContainerExit(137, now, reason, text)
                 state.waiting = None
 
-    async def _post(self, *, final: bool = False) -> None:
-        """Write the status; a pod that is gone or another one by now needs none."""
-        async with self._posting:
-            if self._vanished:
+    async def _post_status(self, *, final: bool = False) -> None:
+        """Write the pod's status, unless the pod is gone."""
+        async with self._status_lock:
+            if self._deleted:
                 return
-            failed_init = any(state.exit is not None and state.exit.code != 0 for state in self._init)
-            if final and (failed_init or self._verdict):
+            failed_init = any(state.exit is not None and state.exit.code != 0 for state in self._init_states)
+            if final and (failed_init or self._failure_fields):
                 phase = "Failed"
             else:
-                phase = pod_phase(self._policy, self._main, stopping=final or self._stopping)
+                phase = pod_phase(self._restart_policy, self._main_states, stopping=final or self._stopping)
                 if phase in objects.FINISHED_PHASES and not final:
-                    # The last word is spoken once, after everything has ended.
+                    # A terminal phase is posted only once, by `_finish`, after all containers have stopped.
                     return
             body = pod_status(
                 self._pod,
-                self._main,
-                self._init,
+                self._main_states,
+                self._init_states,
                 phase=phase,
-                address=self._around.address,
-                now=self._around.clock.now(),
+                address=self._context.address,
+                now=self._context.clock.now(),
             )
-            patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._verdict if final else {})}}
+            patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._failure_fields if final else {})}}
             target = resources.path(resources.PODS, *objects.key(self._pod), sub="status")
-            await self._until_answered(target, patch)
+            await self._patch_with_retry(target, patch)
 
-    async def _until_answered(self, target: str, patch: JsonObject) -> None:
-        """A status that could not be delivered is sent again: nobody else knows how the containers ended."""
-        pause = 0.05
-        while not self._vanished:
+    async def _patch_with_retry(self, target: str, patch: JsonObject) -> None:
+        """Send a status patch and retry until the server accepts it or rejects it for good.
+
+        Only this worker knows how the containers exited, so the update must not be lost.
+        """
+        backoff = 0.05
+        while not self._deleted:
             try:
-                self._take(await self._around.client.patch(target, patch, STRATEGIC_PATCH))
+                self._update_if_newer(await self._context.client.patch(target, patch, STRATEGIC_PATCH))
             except (ApiStatusError, OSError) as error:
                 if isinstance(error, ApiStatusError) and error.code in (404, 422):
-                    log.debug("pod status refused", pod=target, error=str(error))
+                    log.debug("pod status rejected", pod=target, error=str(error))
                     return
-                log.info("pod status not delivered", pod=target, error=str(error))
-                await self._around.clock.sleep(pause)
-                pause = min(pause * 2, 5.0)
+                log.info("pod status update failed, retrying", pod=target, error=str(error))
+                await self._context.clock.sleep(backoff)
+                backoff = min(backoff * 2, 5.0)
             else:
                 return
 
-    def _take(self, answer: JsonObject) -> None:
-        if objects.revision(answer) > objects.revision(self._pod):
-            self._pod = answer
-            if objects.is_deleting(answer):
+    def _update_if_newer(self, pod: JsonObject) -> None:
+        if objects.revision(pod) > objects.revision(self._pod):
+            self._pod = pod
+            if objects.is_deleting(pod):
                 self._changed.set()
 
-    async def _remove(self) -> None:
+    async def _delete_pod_object(self) -> None:
         target = resources.path(resources.PODS, *objects.key(self._pod))
         options = {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}}
-        pause = 0.05
-        while not self._vanished:
+        backoff = 0.05
+        while not self._deleted:
             try:
-                await self._around.client.delete(target, options)
+                await self._context.client.delete(target, options)
             except (ApiStatusError, OSError) as error:
                 if isinstance(error, ApiStatusError) and error.code == 404:
                     return
-                await self._around.clock.sleep(pause)
-                pause = min(pause * 2, 5.0)
+                await self._context.clock.sleep(backoff)
+                backoff = min(backoff * 2, 5.0)
             else:
                 return

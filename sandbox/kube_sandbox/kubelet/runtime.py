@@ -1,4 +1,4 @@
-"""What a kubelet needs from a container runtime, and the runtime of simulated machines."""
+"""The container runtime interface of the kubelet, and an implementation that only simulates containers."""
 
 from __future__ import annotations
 
@@ -6,28 +6,28 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Protocol
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.types import JsonObject
 
 ANNOTATION_PREFIX: Final = "kube-sandbox/"
 RUN_SECONDS: Final = f"{ANNOTATION_PREFIX}run-seconds"
-"""On a pod: its containers end by themselves after so long. Absent: those of a Job soon, others never."""
+"""Pod annotation: seconds until the containers exit. By default Job pods exit soon and other pods never do."""
 EXIT_CODE: Final = f"{ANNOTATION_PREFIX}exit-code"
-"""On a pod: the exit code of containers that end by themselves; 0 by default."""
+"""Pod annotation: the exit code of containers that exit on their own. The default is 0."""
 READY_SECONDS: Final = f"{ANNOTATION_PREFIX}ready-seconds"
-"""On a pod: how long its containers run before they are ready; a negative number means never."""
+"""Pod annotation: seconds until the containers become ready. A negative value means never."""
 STOP_SECONDS: Final = f"{ANNOTATION_PREFIX}stop-seconds"
-"""On a pod: how long its containers take to stop; past the grace period they are killed."""
+"""Pod annotation: seconds that the containers take to stop. They are killed at the end of the grace period."""
 
 
 @dataclass(frozen=True, slots=True)
-class Exit:
-    """How a container ended. `code` is 128 + signal for a killed one, as a container runtime reports it."""
+class ContainerExit:
+    """How a container terminated. If a signal killed it, `code` is 128 plus the signal number."""
 
     code: int
     finished_at: datetime
@@ -36,11 +36,11 @@ class Exit:
 
 
 class NotReadyYetError(Exception):
-    """The pod cannot start now (a Secret or ConfigMap is missing): it is tried again.
+    """The pod cannot start yet and will be retried, for example because a Secret or ConfigMap is missing.
 
     Attributes:
-        event: Reason of the Event.
-        waiting: Reason in the containers' waiting state.
+        event: The reason for the Event.
+        waiting: The reason for the containers' waiting state.
     """
 
     def __init__(self, message: str, *, event: str = "FailedMount", waiting: str = "ContainerCreating") -> None:
@@ -50,12 +50,12 @@ class NotReadyYetError(Exception):
 
 
 class StartError(Exception):
-    """A container cannot be started at all, for example because its command does not exist.
+    """A container cannot be started, for example because its command does not exist.
 
     Attributes:
-        exit_code: What the container is said to have exited with: 127 or 128, as real runtimes report.
-        reason: One word for `state.terminated.reason`.
-        message: The cause, for people.
+        exit_code: The exit code to report. Real runtimes use 127 or 128.
+        reason: The value for `state.terminated.reason`.
+        message: A human-readable cause.
     """
 
     def __init__(self, message: str, *, exit_code: int = 128, reason: str = "StartError") -> None:
@@ -65,81 +65,81 @@ class StartError(Exception):
         self.message = message
 
 
-class ContainerRun(Protocol):
-    """One container that was started."""
+class RunningContainer(Protocol):
+    """A container that has been started."""
 
-    async def wait(self) -> Exit:
-        """Wait for its end; may be called more than once."""
+    async def wait(self) -> ContainerExit:
+        """Wait for the container to exit. This may be called more than once."""
         ...
 
     async def stop(self, grace: float) -> None:
-        """Ask it to end, kill it after the grace period. Returns when it has ended."""
+        """Ask the container to stop, kill it after `grace` seconds, and return once it has exited."""
         ...
 
 
 class PodRuntime(Protocol):
-    """Runs containers."""
+    """Runs the containers of pods for a kubelet."""
 
     async def prepare(self, pod: JsonObject) -> None:
-        """Make the pod's volumes.
+        """Set up the pod's volumes.
 
         Raises:
-            NotReadyYetError: something is missing that may still come.
+            NotReadyYetError: Something that the pod needs does not exist yet.
         """
         ...
 
-    async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> ContainerRun:
+    async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> RunningContainer:
         """Start one container.
 
         Raises:
-            StartError: it cannot be started.
+            StartError: The container cannot be started.
         """
         ...
 
     def ready_delay(self, pod: JsonObject) -> float | None:
-        """Seconds of running until a container counts as ready; None for never."""
+        """Return the seconds until a started container becomes ready, or None for never."""
         ...
 
     async def forget(self, pod: JsonObject) -> None:
-        """The pod is gone: remove what was kept for it."""
+        """Clean up after a deleted pod."""
         ...
 
 
 class SimulatedRuntime:
-    """Containers that exist only as time: they run, become ready, end and stop when their annotations say so."""
+    """A runtime that runs no commands. Pod annotations control when containers become ready, exit and stop."""
 
     def __init__(self, clock: SandboxClock, pause: float = 1.0) -> None:
-        """Seconds that a container takes to start, to get ready and to stop, unless its pod's annotations differ."""
+        """Create the runtime. `pause` is the default seconds for a container to start, become ready or stop."""
         self._clock = clock
-        self._pause = pause
+        self._default_delay = pause
 
     async def prepare(self, pod: JsonObject) -> None:
-        """Pulling images and mounting volumes takes its time."""
+        """Simulate the time that pulling images and mounting volumes takes."""
         del pod
-        await self._clock.sleep(self._pause)
+        await self._clock.sleep(self._default_delay)
 
-    async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> ContainerRun:
-        """Start the container's clock."""
+    async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> RunningContainer:
+        """Start a simulated container."""
         del container, attempt
         owner = objects.controller_of(pod)
-        of_job = owner is not None and owner.get("kind") == "Job"
-        return _SimulatedRun(
+        is_job_pod = owner is not None and owner.get("kind") == "Job"
+        return _SimulatedContainer(
             self._clock,
-            run=_number(pod, RUN_SECONDS, self._pause if of_job else None),
-            code=int(_number(pod, EXIT_CODE, 0.0) or 0),
-            stop=_number(pod, STOP_SECONDS, self._pause) or 0.0,
+            run_seconds=_float_annotation(pod, RUN_SECONDS, self._default_delay if is_job_pod else None),
+            code=int(_float_annotation(pod, EXIT_CODE, 0.0) or 0),
+            stop_seconds=_float_annotation(pod, STOP_SECONDS, self._default_delay) or 0.0,
         )
 
     def ready_delay(self, pod: JsonObject) -> float | None:
-        """As the annotation says."""
-        seconds = _number(pod, READY_SECONDS, self._pause)
+        """Return the readiness delay from the pod's annotation, or the default."""
+        seconds = _float_annotation(pod, READY_SECONDS, self._default_delay)
         return seconds if seconds is not None and seconds >= 0 else None
 
     async def forget(self, pod: JsonObject) -> None:
-        """Nothing is kept."""
+        """Do nothing, because this runtime keeps no state per pod."""
 
 
-def _number(pod: JsonObject, annotation: str, default: float | None) -> float | None:
+def _float_annotation(pod: JsonObject, annotation: str, default: float | None) -> float | None:
     text = objects.annotations(pod).get(annotation)
     if text is None:
         return default
@@ -149,26 +149,30 @@ def _number(pod: JsonObject, annotation: str, default: float | None) -> float | 
         return default
 
 
-class _SimulatedRun:
-    def __init__(self, clock: SandboxClock, *, run: float | None, code: int, stop: float) -> None:
+class _SimulatedContainer:
+    def __init__(self, clock: SandboxClock, *, run_seconds: float | None, code: int, stop_seconds: float) -> None:
         self._clock = clock
-        self._stop = stop
-        self._exit: asyncio.Future[Exit] = asyncio.get_running_loop().create_future()
-        self._timer = asyncio.get_running_loop().create_task(self._end_after(run, code)) if run is not None else None
+        self._stop_seconds = stop_seconds
+        self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
+        self._timer = (
+            asyncio.get_running_loop().create_task(self._exit_after(run_seconds, code))
+            if run_seconds is not None
+            else None
+        )
 
-    async def _end_after(self, seconds: float, code: int) -> None:
+    async def _exit_after(self, seconds: float, code: int) -> None:
         await self._clock.sleep(seconds)
-        self._end(code)
+        self._set_exit(code)
 
-    def _end(self, code: int) -> None:
+    def _set_exit(self, code: int) -> None:
         if not self._exit.done():
-            self._exit.set_result(Exit(code, self._clock.now()))
+            self._exit.set_result(ContainerExit(code, self._clock.now()))
 
-    async def wait(self) -> Exit:
+    async def wait(self) -> ContainerExit:
         return await asyncio.shield(self._exit)
 
     async def stop(self, grace: float) -> None:
-        await self._clock.sleep(min(self._stop, grace))
+        await self._clock.sleep(min(self._stop_seconds, grace))
         if self._timer is not None:
             self._timer.cancel()
-        self._end(0 if self._stop <= grace else 137)
+        self._set_exit(0 if self._stop_seconds <= grace else 137)

@@ -1,18 +1,19 @@
-"""Runs the containers of the sandbox's own node as local processes. This is how lifecycle Jobs really do something.
+"""A container runtime that runs pod commands as local processes, so that Jobs in the sandbox do real work.
 
-What a container becomes:
+Start reading at `runtime.py`. A container maps to a process as follows:
 
-* `command` and `args` are executed directly, without a shell and without the image, whose name is ignored. A
-  container without `command` cannot be run, because nobody knows its image's entry point.
-* The working directory is a directory of the pod. `PATH` is the sandbox's own, with its Python first.
-* Volumes (Secret, ConfigMap, emptyDir) become directories below `$SANDBOX_ROOT`; a `mountPath` of `/etc/bmc` is
-  `$SANDBOX_ROOT/etc/bmc`. In `command`, `args` and `env` values the mount path is rewritten to the real one; text
-  inside mounted scripts is not, so a script uses `$SANDBOX_ROOT` or relative paths.
-* The process gets `SANDBOX_ROOT`, `POD_NAME`, `JOB_NAME`, `HOSTNAME` and what companions of the cluster add unless
-  its own `env` sets them. Nothing else of the sandbox's environment is passed on.
-* Its output is kept for `kubectl logs`. Ending, it takes its whole process group with it; a delete sends SIGTERM to the
-  group and SIGKILL after the grace period.
+* `command` and `args` are executed directly, without a shell. The image is not used, so its entry point is unknown and
+  a container must have a `command`.
+* Each pod has its own working directory. `PATH` is the sandbox's own, with the sandbox's Python first.
+* Secret, ConfigMap and emptyDir volumes become directories under `$SANDBOX_ROOT`. For example, the `mountPath`
+  `/etc/bmc` becomes `$SANDBOX_ROOT/etc/bmc`. Mount paths are rewritten in `command`, `args` and `env`, but not inside
+  mounted scripts, which must use `$SANDBOX_ROOT` or relative paths.
+* The process gets `SANDBOX_ROOT`, `POD_NAME`, `JOB_NAME`, `HOSTNAME`, `HOME`, `LANG` and any variables from the
+  cluster's companions. The container's `env` overrides them. Nothing else is inherited.
+* Output is stored for `kubectl logs`.
+* When the process exits, its whole process group is killed. Deleting the pod sends SIGTERM to the group, and SIGKILL
+  after the grace period.
 
-What it is not: isolation. Processes run as the user of the sandbox, with that user's files and network. Security
-contexts, resource limits and probes are not applied.
+There is no isolation. Processes run as the sandbox's user, with that user's files and network. Security contexts,
+resource limits and probes are ignored.
 """

@@ -1,4 +1,4 @@
-"""A container's environment, and the rewriting of its mount paths."""
+"""Builds a container's environment variables and rewrites mount paths to local paths."""
 
 from __future__ import annotations
 
@@ -7,35 +7,35 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
+from kube_sandbox.apimachinery.types import JsonObject
 from kube_sandbox.kubelet.runtime import NotReadyYetError
-from kube_sandbox.types import JsonObject
 
-Lookup = Callable[[str, str], Awaitable[JsonObject | None]]
-"""Called with (`Secret` or `ConfigMap`, name): the object, or None if it is not there."""
+ConfigLookup = Callable[[str, str], Awaitable[JsonObject | None]]
+"""Takes a kind (`Secret` or `ConfigMap`) and a name. Returns the object, or None if it does not exist."""
 
-_REFERENCE: Final = re.compile(r"\$\$|\$\(([A-Za-z_][A-Za-z0-9_.\-]*)\)")
-_VARIABLE: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.\-]*")
+_VARIABLE_REFERENCE: Final = re.compile(r"\$\$|\$\(([A-Za-z_][A-Za-z0-9_.\-]*)\)")
+_VARIABLE_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_.\-]*")
 
 
-def expand(text: str, values: Mapping[str, str]) -> str:
-    """`$(NAME)` becomes its value if there is one, `$$` a dollar sign; everything else stays."""
+def expand_variables(text: str, values: Mapping[str, str]) -> str:
+    """Replace `$(NAME)` with the variable's value and `$$` with `$`. Unknown references are left unchanged."""
 
-    def replace(found: re.Match[str]) -> str:
-        name = found.group(1)
+    def replace(match: re.Match[str]) -> str:
+        name = match.group(1)
         if name is None:
             return "$"
-        return values.get(name, found.group(0))
+        return values.get(name, match.group(0))
 
-    return _REFERENCE.sub(replace, text)
+    return _VARIABLE_REFERENCE.sub(replace, text)
 
 
 class PathMap:
-    """Rewrites mount paths to where the files really are."""
+    """Rewrites a container's mount paths to the local paths of the files."""
 
     def __init__(self, mounts: Mapping[str, str]) -> None:
-        """Mount path to real path."""
-        # Longest first: a mount inside another mount wins.
+        """Create the map from a mapping of mount path to local path."""
+        # Match the longest path first, so that a nested mount wins.
         self._rules = [
             (re.compile(rf"(?<![\w.\-/]){re.escape(mount.rstrip('/'))}(?![\w.\-])"), real)
             for mount, real in sorted(mounts.items(), key=lambda item: -len(item[0]))
@@ -43,69 +43,71 @@ class PathMap:
         ]
 
     def rewrite(self, text: str) -> str:
-        """The text with every mount path replaced, where it stands as a path of its own or in front of `/…`."""
+        """Replace each mount path in the text, where it is a whole path or the leading directories of one."""
         for pattern, real in self._rules:
             text = pattern.sub(lambda _, real=real: real, text)  # type: ignore[misc]
         return text
 
 
 async def container_environment(
-    pod: JsonObject, container: JsonObject, base: Mapping[str, str], lookup: Lookup
+    pod: JsonObject, container: JsonObject, base: Mapping[str, str], lookup: ConfigLookup
 ) -> dict[str, str]:
-    """What `env` and `envFrom` make, on top of a base.
+    """Return a container's environment variables.
 
     Args:
-        pod: For field references.
-        container: Whose environment.
-        base: What is there before; `env` wins over `envFrom`, which wins over the base.
-        lookup: Finds Secrets and ConfigMaps.
+        pod: The pod, for resolving field references.
+        container: The container spec.
+        base: Default variables. `envFrom` overrides them, and `env` overrides both.
+        lookup: Gets Secrets and ConfigMaps.
 
     Raises:
-        NotReadyYetError: a Secret, ConfigMap or key is missing and not optional.
+        NotReadyYetError: A required Secret, ConfigMap or key is missing.
     """
     values = dict(base)
     for source in container.get("envFrom") or []:
-        values |= await _from_source(source, lookup)
+        values |= await _resolve_env_from(source, lookup)
     for entry in container.get("env") or []:
         if "valueFrom" in entry:
-            found = await _value_from(pod, entry, lookup)
-            if found is not None:
-                values[entry["name"]] = found
+            value = await _resolve_value_from(pod, entry, lookup)
+            if value is not None:
+                values[entry["name"]] = value
         else:
-            values[entry["name"]] = expand(str(entry.get("value") or ""), values)
+            values[entry["name"]] = expand_variables(str(entry.get("value") or ""), values)
     return values
 
 
-async def _from_source(source: JsonObject, lookup: Lookup) -> dict[str, str]:
+async def _resolve_env_from(source: JsonObject, lookup: ConfigLookup) -> dict[str, str]:
     prefix = str(source.get("prefix") or "")
     for field, kind in (("secretRef", "Secret"), ("configMapRef", "ConfigMap")):
         reference = source.get(field)
         if reference is None:
             continue
-        found = await lookup(kind, reference["name"])
-        if found is None:
+        obj = await lookup(kind, reference["name"])
+        if obj is None:
             if reference.get("optional"):
                 return {}
-            raise _missing(kind, reference["name"])
-        data = contents(found)
-        return {prefix + key: value.decode(errors="replace") for key, value in data.items() if _VARIABLE.fullmatch(key)}
+            raise _not_found_error(kind, reference["name"])
+        data = decoded_data(obj)
+        return {
+            prefix + key: value.decode(errors="replace") for key, value in data.items() if _VARIABLE_NAME.fullmatch(key)
+        }
     return {}
 
 
-async def _value_from(pod: JsonObject, entry: JsonObject, lookup: Lookup) -> str | None:
+async def _resolve_value_from(pod: JsonObject, entry: JsonObject, lookup: ConfigLookup) -> str | None:
     source = entry["valueFrom"]
     for field, kind in (("secretKeyRef", "Secret"), ("configMapKeyRef", "ConfigMap")):
         reference = source.get(field)
         if reference is None:
             continue
-        found = await lookup(kind, reference["name"])
-        value = contents(found).get(reference["key"]) if found is not None else None
+        obj = await lookup(kind, reference["name"])
+        value = decoded_data(obj).get(reference["key"]) if obj is not None else None
         if value is not None:
             return value.decode(errors="replace")
         if reference.get("optional"):
             return None
-        if found is None:
-            raise _missing(kind, reference["name"])
+        if obj is None:
+            raise _not_found_error(kind, reference["name"])
         text = f"couldn't find key {reference['key']} in {kind} {objects.namespace(pod)}/{reference['name']}"
         raise NotReadyYetError(text, event="Failed", waiting="CreateContainerConfigError")
     if "fieldRef" in source:
@@ -113,13 +115,13 @@ async def _value_from(pod: JsonObject, entry: JsonObject, lookup: Lookup) -> str
     return ""
 
 
-def _missing(kind: str, name: str) -> NotReadyYetError:
+def _not_found_error(kind: str, name: str) -> NotReadyYetError:
     plural = {"Secret": "secret", "ConfigMap": "configmap"}[kind]
     return NotReadyYetError(f'{plural} "{name}" not found', event="Failed", waiting="CreateContainerConfigError")
 
 
-def contents(obj: JsonObject) -> dict[str, bytes]:
-    """The keys of a Secret or ConfigMap as bytes."""
+def decoded_data(obj: JsonObject) -> dict[str, bytes]:
+    """Return the data of a Secret or ConfigMap as bytes by key."""
     if obj.get("kind") == "Secret":
         return {key: base64.b64decode(value or "") for key, value in (obj.get("data") or {}).items()}
     data = {key: str(value).encode() for key, value in (obj.get("data") or {}).items()}
@@ -127,11 +129,11 @@ def contents(obj: JsonObject) -> dict[str, bytes]:
 
 
 def field_value(pod: JsonObject, path: str) -> str:
-    """A downward API field; empty for one that is not known."""
-    found = re.fullmatch(r"metadata\.(labels|annotations)\['([^']+)'\]", path)
-    if found is not None:
-        source = objects.labels(pod) if found.group(1) == "labels" else objects.annotations(pod)
-        return source.get(found.group(2), "")
+    """Return the value of a downward API field, or an empty string for an unknown field."""
+    match = re.fullmatch(r"metadata\.(labels|annotations)\['([^']+)'\]", path)
+    if match is not None:
+        source = objects.labels(pod) if match.group(1) == "labels" else objects.annotations(pod)
+        return source.get(match.group(2), "")
     node: object = pod
     for part in path.split("."):
         node = node.get(part) if isinstance(node, dict) else None

@@ -1,41 +1,36 @@
-"""What `kubectl logs` reads: the API server asks here for the output of a container."""
+"""Provides container logs to the API server's `log` subresource, for `kubectl logs`."""
 
 from __future__ import annotations
 
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 from kube_sandbox.podrunner.logs import LogQuery, LogStore
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.types import JsonObject
 
 
 class PodLogs:
-    """Serves the output of pods that ran as processes; simulated ones have none, and say so."""
+    """Serves the logs of pods that ran as local processes. A simulated pod gets a one-line notice instead."""
 
     def __init__(self, store: LogStore, clock: SandboxClock) -> None:
-        """Serve a store.
-
-        Args:
-            store: Where the output is.
-            clock: For `sinceSeconds`.
-        """
+        """Create the provider. The clock is used to evaluate `sinceSeconds`."""
         self._store = store
         self._clock = clock
 
     async def __call__(self, pod: JsonObject, container: str, query: Mapping[str, str]) -> AsyncIterator[bytes]:
-        """The output as lines.
+        """Return an iterator over a container's log lines.
 
         Args:
-            pod: Whose.
-            container: Name of the container.
-            query: Parameters of the request: follow, tailLines, sinceSeconds, sinceTime, timestamps, limitBytes,
-                previous. What is not understood is ignored.
+            pod: The pod.
+            container: The container's name.
+            query: The request parameters. follow, tailLines, sinceSeconds, sinceTime, timestamps, limitBytes and
+                previous are supported. Others are ignored.
         """
         statuses = objects.status(pod).get("containerStatuses") or []
         if any("running" in (entry.get("state") or {}) for entry in statuses) and not self._store.attempts(
@@ -45,26 +40,26 @@ class PodLogs:
         return self._store.read(objects.uid(pod), container, self.parse(query))
 
     def parse(self, query: Mapping[str, str]) -> LogQuery:
-        """The parameters in typed form."""
+        """Parse the query parameters of a log request."""
         since = objects.parse_time(query.get("sinceTime"))
-        seconds = _number(query, "sinceSeconds")
+        seconds = _int_parameter(query, "sinceSeconds")
         if seconds is not None:
             since = self._clock.now() - timedelta(seconds=seconds)
         return LogQuery(
-            follow=_flag(query, "follow"),
-            tail_lines=_number(query, "tailLines"),
+            follow=_bool_parameter(query, "follow"),
+            tail_lines=_int_parameter(query, "tailLines"),
             since=since,
-            timestamps=_flag(query, "timestamps"),
-            limit_bytes=_number(query, "limitBytes"),
-            previous=_flag(query, "previous"),
+            timestamps=_bool_parameter(query, "timestamps"),
+            limit_bytes=_int_parameter(query, "limitBytes"),
+            previous=_bool_parameter(query, "previous"),
         )
 
 
-def _flag(query: Mapping[str, str], name: str) -> bool:
+def _bool_parameter(query: Mapping[str, str], name: str) -> bool:
     return query.get(name, "").lower() in ("true", "1")
 
 
-def _number(query: Mapping[str, str], name: str) -> int | None:
+def _int_parameter(query: Mapping[str, str], name: str) -> int | None:
     text = query.get(name, "")
     return int(text) if text.isdecimal() else None
 

@@ -1,4 +1,4 @@
-"""A local process that plays a container."""
+"""Runs one container as a local process group."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import os
 import signal
 from typing import TYPE_CHECKING, Final
 
-from kube_sandbox.kubelet.runtime import Exit, StartError
+from kube_sandbox.kubelet.runtime import ContainerExit, StartError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
     from kube_sandbox.podrunner.logs import LogWriter
 
-_CHUNK: Final = 64 * 1024
-_MESSAGE_LIMIT: Final = 4096
-_DRAIN_SECONDS: Final = 2.0
-"""How long output is still read after the process ended: the group is dead by then, so that nothing more comes."""
+_READ_SIZE: Final = 64 * 1024
+_MAX_TERMINATION_MESSAGE_BYTES: Final = 4096
+_OUTPUT_DRAIN_SECONDS: Final = 2.0
+"""How long to keep reading output after the process exits. Its group has been killed, so no new output comes."""
 
 
-class ProcessRun:
-    """A started process group."""
+class ContainerProcess:
+    """A running container, backed by a process group."""
 
     def __init__(
         self,
@@ -34,29 +34,29 @@ class ProcessRun:
         output: tuple[asyncio.StreamReader, asyncio.ReadTransport],
         writer: LogWriter,
         clock: SandboxClock,
-        last_words: Path,
-        ended: Callable[[], None],
+        termination_log: Path,
+        on_exit: Callable[[], None],
     ) -> None:
-        """Take over a process that was just started (see `start_process`)."""
+        """Supervise a process that `start_process` has just started."""
         self._process = process
         self._output = output
         self._writer = writer
         self._clock = clock
-        self._last_words = last_words
-        self._ended = ended
+        self._termination_log = termination_log
+        self._on_exit = on_exit
         self._result = asyncio.get_running_loop().create_task(self._supervise(), name=f"process {process.pid}")
 
     @property
     def done(self) -> bool:
-        """Whether it has ended."""
+        """Whether the process has exited."""
         return self._result.done()
 
-    async def wait(self) -> Exit:
-        """See ContainerRun."""
+    async def wait(self) -> ContainerExit:
+        """Wait for the process to exit and return the result."""
         return await asyncio.shield(self._result)
 
     async def stop(self, grace: float) -> None:
-        """SIGTERM to the group, SIGKILL after the grace period."""
+        """Send SIGTERM to the process group, and SIGKILL after `grace` seconds."""
         self._signal(signal.SIGTERM)
         timer = asyncio.ensure_future(self._clock.sleep(grace))
         try:
@@ -68,33 +68,33 @@ class ProcessRun:
             await asyncio.wait({self._result})
 
     def kill(self) -> None:
-        """SIGKILL to the group, at once; for the end of the sandbox."""
+        """Send SIGKILL to the process group immediately."""
         self._signal(signal.SIGKILL)
 
-    def _signal(self, number: signal.Signals) -> None:
+    def _signal(self, signal_number: signal.Signals) -> None:
         with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self._process.pid, number)
+            os.killpg(self._process.pid, signal_number)
 
-    async def _supervise(self) -> Exit:
+    async def _supervise(self) -> ContainerExit:
         reading = asyncio.ensure_future(self._read())
         try:
             code = await self._process.wait()
-            # PID 1 of a container takes everything with it.
+            # When PID 1 of a container exits, all its other processes are killed.
             self._signal(signal.SIGKILL)
-            await asyncio.wait({reading}, timeout=_DRAIN_SECONDS)
+            await asyncio.wait({reading}, timeout=_OUTPUT_DRAIN_SECONDS)
         finally:
             reading.cancel()
             self._output[1].close()
             self._writer.close()
-            self._ended()
+            self._on_exit()
         now: datetime = self._clock.now()
         if code >= 0:
-            return Exit(code, now, message=_said(self._last_words))
+            return ContainerExit(code, now, message=_read_termination_message(self._termination_log))
         name = signal.Signals(-code).name
-        return Exit(128 - code, now, message=f"ended by {name}")
+        return ContainerExit(128 - code, now, message=f"ended by {name}")
 
     async def _read(self) -> None:
-        while data := await self._output[0].read(_CHUNK):
+        while data := await self._output[0].read(_READ_SIZE):
             self._writer.feed(data)
 
 
@@ -105,54 +105,57 @@ async def start_process(
     directory: Path,
     writer: LogWriter,
     clock: SandboxClock,
-    last_words: Path,
-    ended: Callable[[], None],
-) -> ProcessRun:
-    """Start a process in a group of its own; what it writes to `last_words` is its termination message.
+    termination_log: Path,
+    on_exit: Callable[[], None],
+) -> ContainerProcess:
+    """Start a process in its own process group.
+
+    Whatever the process writes to `termination_log` becomes its termination message. `on_exit` is called when the
+    process exits or fails to start.
 
     Raises:
-        StartError: it cannot be started; the message names the command and the cause, in a runtime's words.
+        StartError: The process cannot be started. The message uses a container runtime's wording.
     """
-    # A pipe of our own: asyncio's would make the end of the process wait for everybody who inherited it.
-    reading, writing = os.pipe()
+    # With asyncio's own pipe, `wait` would block until every child that inherited the pipe has exited.
+    read_fd, write_fd = os.pipe()
     try:
         process = await asyncio.create_subprocess_exec(
             *argv,
             env=environment,
             cwd=directory,
             stdin=asyncio.subprocess.DEVNULL,
-            stdout=writing,
-            stderr=writing,
+            stdout=write_fd,
+            stderr=write_fd,
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
-        os.close(reading)
+        os.close(read_fd)
         writer.close()
-        ended()
-        raise StartError(_explain(argv[0], error)) from None
+        on_exit()
+        raise StartError(_start_error_message(argv[0], error)) from None
     finally:
-        os.close(writing)
+        os.close(write_fd)
     output = asyncio.StreamReader()
     loop = asyncio.get_running_loop()
     transport, _ = await loop.connect_read_pipe(
-        lambda: asyncio.StreamReaderProtocol(output), os.fdopen(reading, "rb", buffering=0)
+        lambda: asyncio.StreamReaderProtocol(output), os.fdopen(read_fd, "rb", buffering=0)
     )
-    return ProcessRun(process, (output, transport), writer, clock, last_words, ended)
+    return ContainerProcess(process, (output, transport), writer, clock, termination_log, on_exit)
 
 
-def _said(path: Path) -> str:
-    """The termination message, as long as a kubelet takes one."""
+def _read_termination_message(path: Path) -> str:
+    """Read the termination message, truncated to the kubelet's limit."""
     try:
         with path.open("rb") as file:
-            return file.read(_MESSAGE_LIMIT).decode(errors="replace")
+            return file.read(_MAX_TERMINATION_MESSAGE_BYTES).decode(errors="replace")
     except OSError:
         return ""
 
 
-def _explain(command: str, error: OSError | ValueError) -> str:
+def _start_error_message(command: str, error: OSError | ValueError) -> str:
     if isinstance(error, FileNotFoundError):
-        where = "no such file or directory" if "/" in command else "executable file not found in $PATH"
-        return f'exec: "{command}": {where}'
+        cause = "no such file or directory" if "/" in command else "executable file not found in $PATH"
+        return f'exec: "{command}": {cause}'
     if isinstance(error, PermissionError):
         return f'exec: "{command}": permission denied'
     if isinstance(error, OSError) and error.errno == errno.ENOEXEC:

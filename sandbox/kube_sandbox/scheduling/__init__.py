@@ -1,1 +1,1 @@
-"""The scheduler-lite: binds pods to nodes that fit, and says why others do not."""
+"""A minimal scheduler. `fit.py` filters and scores nodes, and `scheduler.py` binds pods and reports failures."""

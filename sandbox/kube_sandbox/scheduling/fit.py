@@ -1,4 +1,7 @@
-"""Whether a pod fits on a node: cordon, taints, selectors, required affinity, resources. Pure."""
+"""Pure functions that decide whether a pod fits on a node and pick the best node.
+
+The checks cover cordoning, taints, node selectors, required node affinity and resource requests.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,13 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
-from kube_sandbox import objects, taints
-from kube_sandbox.quantity import parse_quantity
+from kube_sandbox.apimachinery import objects, taints
+from kube_sandbox.apimachinery.quantity import parse_quantity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 Resources = dict[str, Fraction]
 
@@ -21,35 +24,39 @@ _PODS: Final = "pods"
 
 
 def pod_requests(pod: JsonObject) -> Resources:
-    """What a pod asks for: the sum of its containers, or more where a single init container needs more; one pod."""
+    """Return a pod's effective resource requests, including a `pods` count of 1.
+
+    For each resource this is the sum over the containers or the largest init container request, whichever is greater,
+    plus the pod overhead.
+    """
     spec = objects.spec(pod)
     total: Counter[str] = Counter()
     for container in spec.get("containers") or []:
-        for name, value in _requests(container).items():
+        for name, value in _container_requests(container).items():
             total[name] += value  # type: ignore[assignment]
-    found: Resources = {name: Fraction(value) for name, value in total.items()}
+    requests: Resources = {name: Fraction(value) for name, value in total.items()}
     for container in spec.get("initContainers") or []:
-        for name, value in _requests(container).items():
-            found[name] = max(found.get(name, Fraction(0)), value)
+        for name, value in _container_requests(container).items():
+            requests[name] = max(requests.get(name, Fraction(0)), value)
     for name, text in (spec.get("overhead") or {}).items():
-        found[name] = found.get(name, Fraction(0)) + parse_quantity(text)
-    return {**found, _PODS: Fraction(1)}
+        requests[name] = requests.get(name, Fraction(0)) + parse_quantity(text)
+    return {**requests, _PODS: Fraction(1)}
 
 
-def _requests(container: JsonObject) -> Resources:
+def _container_requests(container: JsonObject) -> Resources:
     resources = container.get("resources") or {}
-    # A limit without a request is a request; the API server says so too, but not every client sends through one.
-    texts = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
-    return {name: parse_quantity(text) for name, text in texts.items()}
+    # A limit without a request acts as the request. The API server defaults this, but a pod may not come from one.
+    quantities = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
+    return {name: parse_quantity(text) for name, text in quantities.items()}
 
 
 @dataclass(frozen=True)
 class NodeState:
-    """A node and what is used of it.
+    """A node and the resources in use on it.
 
     Attributes:
-        node: The Node.
-        used: Requests of the pods bound to it that have not finished.
+        node: The Node object.
+        used: The total requests of the unfinished pods that are bound to the node.
     """
 
     node: JsonObject
@@ -57,19 +64,19 @@ class NodeState:
 
     @property
     def allocatable(self) -> Resources:
-        """What pods may use; capacity where allocatable is not given."""
+        """The resources available to pods. Falls back to the capacity for resources without an allocatable value."""
         status = objects.status(self.node)
-        texts = {**(status.get("capacity") or {}), **(status.get("allocatable") or {})}
-        return {name: parse_quantity(text) for name, text in texts.items()}
+        quantities = {**(status.get("capacity") or {}), **(status.get("allocatable") or {})}
+        return {name: parse_quantity(text) for name, text in quantities.items()}
 
     def with_pod(self, requests: Resources) -> NodeState:
-        """The state once a pod is bound here."""
+        """Return the state after binding a pod with these requests."""
         names = {*self.used, *requests}
         zero = Fraction(0)
         return NodeState(self.node, {name: self.used.get(name, zero) + requests.get(name, zero) for name in names})
 
-    def free_share(self) -> Fraction:
-        """The smaller of the free shares of cpu and memory; larger is better for one more pod."""
+    def free_fraction(self) -> Fraction:
+        """Return the free fraction of CPU or memory, whichever is smaller. Higher is better for a new pod."""
         shares = []
         for name in ("cpu", "memory"):
             total = self.allocatable.get(name, Fraction(0))
@@ -78,8 +85,8 @@ class NodeState:
         return min(shares, default=Fraction(0))
 
 
-def state_of(node: JsonObject, pods: Iterable[JsonObject]) -> NodeState:
-    """The node with these pods on it; finished pods use nothing."""
+def node_state(node: JsonObject, pods: Iterable[JsonObject]) -> NodeState:
+    """Return the state of a node that runs these pods. Finished pods use no resources."""
     state = NodeState(node)
     for pod in pods:
         if not objects.is_finished_pod(pod):
@@ -87,38 +94,38 @@ def state_of(node: JsonObject, pods: Iterable[JsonObject]) -> NodeState:
     return state
 
 
-def obstacles(pod: JsonObject, state: NodeState) -> list[str]:
-    """Why the pod cannot run on the node, in the scheduler's words; empty when it can."""
+def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
+    """Return why the pod cannot run on the node, in kube-scheduler's wording. An empty list means that it fits."""
     node = state.node
     tolerations = taints.tolerations_of(pod)
     cordon = {"key": taints.UNSCHEDULABLE, "effect": "NoSchedule"}
-    if objects.spec(node).get("unschedulable") and taints.untolerated([cordon], tolerations, {"NoSchedule"}):
+    if objects.spec(node).get("unschedulable") and taints.first_untolerated([cordon], tolerations, {"NoSchedule"}):
         return ["node(s) were unschedulable"]
-    blocking = taints.untolerated(taints.taints_of(node), tolerations, {"NoSchedule", "NoExecute"})
+    blocking = taints.first_untolerated(taints.taints_of(node), tolerations, {"NoSchedule", "NoExecute"})
     if blocking is not None:
         value = f": {blocking['value']}" if blocking.get("value") else ": "
         return [f"node(s) had untolerated taint {{{blocking['key']}{value}}}"]
-    if not _selected(pod, node):
+    if not _matches_node_affinity(pod, node):
         return ["node(s) didn't match Pod's node affinity/selector"]
     allocatable = state.allocatable
-    missing = []
-    for name, wanted in sorted(pod_requests(pod).items()):
-        if wanted > 0 and state.used.get(name, Fraction(0)) + wanted > allocatable.get(name, Fraction(0)):
-            missing.append("Too many pods" if name == _PODS else f"Insufficient {name}")
-    return missing
+    reasons = []
+    for name, requested in sorted(pod_requests(pod).items()):
+        if requested > 0 and state.used.get(name, Fraction(0)) + requested > allocatable.get(name, Fraction(0)):
+            reasons.append("Too many pods" if name == _PODS else f"Insufficient {name}")
+    return reasons
 
 
-def _selected(pod: JsonObject, node: JsonObject) -> bool:
+def _matches_node_affinity(pod: JsonObject, node: JsonObject) -> bool:
     spec = objects.spec(pod)
     labels = objects.labels(node)
-    wanted: dict[str, str] = spec.get("nodeSelector") or {}
-    if any(labels.get(name) != value for name, value in wanted.items()):
+    node_selector: dict[str, str] = spec.get("nodeSelector") or {}
+    if any(labels.get(name) != value for name, value in node_selector.items()):
         return False
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     if required is None:
         return True
-    # Terms are alternatives, requirements inside a term are not; an empty term matches nothing.
+    # Terms are ORed, and the requirements within a term are ANDed. An empty term matches nothing.
     return any(_term_matches(term, node, labels) for term in required.get("nodeSelectorTerms") or [])
 
 
@@ -132,27 +139,27 @@ def _term_matches(term: JsonObject, node: JsonObject, labels: dict[str, str]) ->
     )
 
 
-def choose(pod: JsonObject, states: Iterable[NodeState]) -> tuple[NodeState | None, str]:
-    """The node for a pod, or why there is none.
+def select_node(pod: JsonObject, states: Iterable[NodeState]) -> tuple[NodeState | None, str]:
+    """Select a node for a pod.
 
-    Of the nodes that fit the one with the largest free share wins, then the first by name, so that equal states give
-    equal answers.
+    The fitting node with the largest free fraction wins. Ties are broken by name, so the result is deterministic.
 
     Returns:
-        The node's state and "", or None and a message like `0/3 nodes are available: 1 Insufficient cpu, …`.
+        The node's state and an empty string, or None and a message such as `0/3 nodes are available: 3 Insufficient
+        cpu.`
     """
     fitting: list[NodeState] = []
     reasons: Counter[str] = Counter()
     count = 0
     for state in states:
         count += 1
-        found = obstacles(pod, state)
-        reasons.update(found)
-        if not found:
+        node_reasons = unfit_reasons(pod, state)
+        reasons.update(node_reasons)
+        if not node_reasons:
             fitting.append(state)
     if fitting:
-        return min(fitting, key=lambda state: (-state.free_share(), objects.name(state.node))), ""
+        return min(fitting, key=lambda state: (-state.free_fraction(), objects.name(state.node))), ""
     if count == 0:
         return None, "no nodes available to schedule pods"
-    told = ", ".join(sorted(f"{times} {reason}" for reason, times in reasons.items()))
-    return None, f"0/{count} nodes are available: {told}."
+    summary = ", ".join(sorted(f"{node_count} {reason}" for reason, node_count in reasons.items()))
+    return None, f"0/{count} nodes are available: {summary}."

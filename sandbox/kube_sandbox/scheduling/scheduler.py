@@ -1,34 +1,33 @@
-"""The scheduler's loop: one pod after the other, highest priority and oldest first."""
+"""The scheduling loop. It schedules pods one at a time, by highest priority and then by age."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal
 
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import STRATEGIC_PATCH
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.scheduling.fit import choose, pod_requests, state_of
+from kube_sandbox.framework.controller import Controller
+from kube_sandbox.scheduling.fit import node_state, pod_requests, select_node
 
 if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
-NAME: Final = "default-scheduler"
-_ROUND: Final = "round"
+SCHEDULER_NAME: Final = "default-scheduler"
+_QUEUE_KEY: Final = "round"
 
 
 class Scheduler(Controller[Literal["round"]]):
-    """Looks at all pods without a node in one pass, whenever a pod or a node changed.
+    """Tries to schedule all pending pods whenever a relevant pod or node changes.
 
-    Not simulated: preemption, preferred affinity, pod affinity, topology spread, volumes, host ports.
+    Not simulated: preemption, preferred affinity, pod affinity, topology spread, volumes and host ports.
     """
 
-    component = NAME
+    component = SCHEDULER_NAME
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
-        """See Controller."""
         super().__init__(client, clock, informers)
         self._nodes = self.informer(resources.NODES)
         self._pods = self.informer(resources.PODS)
@@ -36,32 +35,32 @@ class Scheduler(Controller[Literal["round"]]):
         self._pods.on_change(self._pod_changed)
 
     def _node_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
-        if old is None or new is None or _relevant(old) != _relevant(new):
-            self.queue.add(_ROUND)
+        if old is None or new is None or _scheduling_fields(old) != _scheduling_fields(new):
+            self.queue.add(_QUEUE_KEY)
 
     def _pod_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
-        waits = new is not None and _waits(new) and (old is None or not _waits(old))
-        frees = old is not None and _occupies(old) and (new is None or not _occupies(new))
-        if waits or frees:
-            self.queue.add(_ROUND)
+        became_pending = new is not None and _is_pending(new) and (old is None or not _is_pending(old))
+        frees_resources = old is not None and _occupies_node(old) and (new is None or not _occupies_node(new))
+        if became_pending or frees_resources:
+            self.queue.add(_QUEUE_KEY)
 
     async def sync(self, key: Literal["round"]) -> float | None:
-        """Bind what fits, explain what does not."""
+        """Bind every pending pod that fits on a node, and mark the others as unschedulable."""
         del key
-        waiting = self._pods.where(_waits)
-        if not waiting:
+        pending = self._pods.where(_is_pending)
+        if not pending:
             return None
         by_node: dict[str, list[JsonObject]] = {}
-        for pod in self._pods.where(_occupies):
+        for pod in self._pods.where(_occupies_node):
             by_node.setdefault(str(objects.spec(pod)["nodeName"]), []).append(pod)
         states = {
-            objects.name(node): state_of(node, by_node.get(objects.name(node), ())) for node in self._nodes.items()
+            objects.name(node): node_state(node, by_node.get(objects.name(node), ())) for node in self._nodes.items()
         }
-        waiting.sort(key=_order)
-        for pod in waiting:
-            state, why = choose(pod, states.values())
+        pending.sort(key=_scheduling_order)
+        for pod in pending:
+            state, message = select_node(pod, states.values())
             if state is None:
-                await self._explain(pod, why)
+                await self._mark_unschedulable(pod, message)
                 continue
             name = objects.name(state.node)
             await self._bind(pod, name)
@@ -76,25 +75,25 @@ class Scheduler(Controller[Literal["round"]]):
             "metadata": {"name": name, "namespace": namespace, "uid": objects.uid(pod)},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},
         }
-        answer = await self.client.request(
+        response = await self.client.request(
             "POST", resources.path(resources.PODS, namespace, name, "binding"), body=body
         )
-        if answer.status in (404, 409):
-            return  # Gone, or bound by somebody else: the watch tells.
+        if response.status in (404, 409):
+            return  # The pod was deleted or is already bound. The watch will deliver the change.
         text = f"Successfully assigned {namespace}/{name} to {node}"
         await self.events.record(pod, "Normal", "Scheduled", text)
 
-    async def _explain(self, pod: JsonObject, why: str) -> None:
-        known = objects.condition(pod, "PodScheduled")
-        if known is not None and known.get("status") == "False" and known.get("message") == why:
+    async def _mark_unschedulable(self, pod: JsonObject, message: str) -> None:
+        existing = objects.condition(pod, "PodScheduled")
+        if existing is not None and existing.get("status") == "False" and existing.get("message") == message:
             return
-        now = objects.stamp(self.clock.now())
+        now = objects.format_time(self.clock.now())
         entry = {
             "type": "PodScheduled",
             "status": "False",
             "reason": "Unschedulable",
-            "message": why,
-            "lastTransitionTime": (known or {}).get("lastTransitionTime") or now,
+            "message": message,
+            "lastTransitionTime": (existing or {}).get("lastTransitionTime") or now,
         }
         namespace, name = objects.key(pod)
         patch = {"metadata": {"uid": objects.uid(pod)}, "status": {"conditions": [entry]}}
@@ -102,31 +101,31 @@ class Scheduler(Controller[Literal["round"]]):
             resources.path(resources.PODS, namespace, name, "status"), patch, STRATEGIC_PATCH
         )
         self._pods.observe(stored)
-        await self.events.record(pod, "Warning", "FailedScheduling", why)
+        await self.events.record(pod, "Warning", "FailedScheduling", message)
 
 
-def _waits(pod: JsonObject) -> bool:
+def _is_pending(pod: JsonObject) -> bool:
     spec = objects.spec(pod)
     return (
         not spec.get("nodeName")
-        and spec.get("schedulerName") in (None, "", NAME)
+        and spec.get("schedulerName") in (None, "", SCHEDULER_NAME)
         and not spec.get("schedulingGates")
         and not objects.is_deleting(pod)
         and not objects.is_finished_pod(pod)
     )
 
 
-def _occupies(pod: JsonObject) -> bool:
+def _occupies_node(pod: JsonObject) -> bool:
     return bool(objects.spec(pod).get("nodeName")) and not objects.is_finished_pod(pod)
 
 
-def _order(pod: JsonObject) -> tuple[int, str, str, str]:
+def _scheduling_order(pod: JsonObject) -> tuple[int, str, str, str]:
     created = str(objects.metadata(pod).get("creationTimestamp") or "")
     return (-int(objects.spec(pod).get("priority") or 0), created, *objects.key(pod))
 
 
-def _relevant(node: JsonObject) -> tuple[object, ...]:
-    """What of a node can change a decision; heartbeats cannot."""
+def _scheduling_fields(node: JsonObject) -> tuple[object, ...]:
+    """Return the node fields that affect scheduling, so that heartbeats do not trigger a sync."""
     spec, status = objects.spec(node), objects.status(node)
     return (
         spec.get("unschedulable"),

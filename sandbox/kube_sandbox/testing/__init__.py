@@ -1,13 +1,14 @@
-"""API servers for tests: any control plane with its tools, beside synchronous code on a thread, or on the present loop.
+"""Control planes and helpers for tests. Most tests get them through the fixtures in `kube_sandbox.pytest_plugin`.
 
-The fixtures of `kube_sandbox.pytest_plugin` give most of this.
+* `ControlPlane` is the common interface of an embedded server, a real kube-apiserver and an existing cluster.
+* `running_api_server` runs only an API server, on a background thread.
+* `hosted.HostedControlPlane` runs a whole cluster on a background thread.
+* `world.World` runs a whole cluster on the test's event loop, with a manual clock.
 """
 
-from kube_sandbox.testing.injection import FaultInjection, InjectedFault
-from kube_sandbox.testing.plane import ControlPlane, NotEmbeddedError
-from kube_sandbox.testing.running import RunningApiServer, local_api_server, running_api_server
-from kube_sandbox.testing.skipping import ClusterClock
-from kube_sandbox.testing.written import WrittenSince
+from kube_sandbox.testing.api_server import RunningApiServer, local_api_server, running_api_server
+from kube_sandbox.testing.base import ControlPlane, NotEmbeddedError
+from kube_sandbox.testing.fixtures import ClusterClock, FaultInjection, InjectedFault, WriteLogView
 
 __all__ = [
     "ClusterClock",
@@ -16,7 +17,7 @@ __all__ = [
     "InjectedFault",
     "NotEmbeddedError",
     "RunningApiServer",
-    "WrittenSince",
+    "WriteLogView",
     "local_api_server",
     "running_api_server",
 ]

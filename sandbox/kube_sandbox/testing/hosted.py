@@ -1,4 +1,4 @@
-"""A control plane on a thread of its own, for tests and tools that are not asynchronous themselves."""
+"""Runs a whole cluster on a background thread, for synchronous tests and tools."""
 
 from __future__ import annotations
 
@@ -7,9 +7,8 @@ import inspect
 import threading
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
-from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions
-from kube_sandbox.testing.sync import SyncClient
-from kube_sandbox.testing.waiting import eventually
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
+from kube_sandbox.testing.sync import SyncClient, eventually
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -18,26 +17,26 @@ if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
 
 T = TypeVar("T")
-_LOOK_EVERY = 0.2
+_POLL_INTERVAL = 0.2
 
 
 class HostedControlPlane:
-    """Starts a control plane in a thread and talks to it from others.
+    """A `LocalControlPlane` on a background thread.
 
-    Everything of the control plane lives on its own event loop: reach it through `call`, never directly.
+    The control plane runs on its own event loop. Always access it through `call`, never directly.
 
-        with HostedControlPlane(ControlPlaneOptions(…)) as cluster:
+        with HostedControlPlane(ControlPlaneOptions(...)) as cluster:
             run_manager(kubeconfig=cluster.write_kubeconfig(path))
-            cluster.eventually(lambda: cluster.client().list("/api/v1/pods")["items"], "it made a pod")
+            cluster.eventually(lambda: cluster.client().list("/api/v1/pods")["items"], "a pod exists")
     """
 
     def __init__(self, options: ControlPlaneOptions | None = None, clock: SandboxClock | None = None) -> None:
-        """Prepare a control plane; see ControlPlane."""
+        """Create a control plane without starting it. The clock defaults to real time."""
         self._options = options
         self._clock = clock
         self._thread: threading.Thread | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._plane: ControlPlane | None = None
+        self._plane: LocalControlPlane | None = None
         self._stop: asyncio.Event | None = None
         self._started = threading.Event()
         self._failure: BaseException | None = None
@@ -45,14 +44,11 @@ class HostedControlPlane:
         self.url = ""
 
     def start(self, timeout: float = 30.0) -> str:
-        """Start the thread and the control plane.
-
-        Returns:
-            The API server's base URL.
+        """Start the thread and the control plane, and return the API server's base URL.
 
         Raises:
-            OSError: a port is in use.
-            TimeoutError: it did not start in time.
+            OSError: A port is in use.
+            TimeoutError: The control plane did not start in time.
         """
         self._thread = threading.Thread(target=self._run, name="sandbox", daemon=True)
         self._thread.start()
@@ -66,7 +62,7 @@ class HostedControlPlane:
     def _run(self) -> None:
         try:
             asyncio.run(self._serve())
-        except BaseException as error:  # noqa: BLE001 - handed over to whoever waits in start
+        except BaseException as error:  # noqa: BLE001 - re-raised by start()
             self._failure = error
         finally:
             self._started.set()
@@ -74,7 +70,7 @@ class HostedControlPlane:
     async def _serve(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._stop = asyncio.Event()
-        async with ControlPlane(self._options, self._clock) as plane:
+        async with LocalControlPlane(self._options, self._clock) as plane:
             self._plane = plane
             self.url = plane.url
             plane.server.store.listeners.append(lambda _: self._changed.set())
@@ -82,10 +78,10 @@ class HostedControlPlane:
             await self._stop.wait()
 
     def stop(self, timeout: float = 30.0) -> None:
-        """End the control plane and its thread.
+        """Stop the control plane and its thread.
 
         Raises:
-            TimeoutError: it did not end in time.
+            TimeoutError: The thread did not stop in time.
         """
         if self._thread is None or self._loop is None or self._stop is None:
             return
@@ -96,34 +92,34 @@ class HostedControlPlane:
             raise TimeoutError(f"the sandbox did not end within {timeout} s")
         self._thread = None
 
-    def call(self, action: Callable[[ControlPlane], T | Awaitable[T]], timeout: float = 30.0) -> T:
-        """Run a function, or a coroutine function, on the control plane's loop and wait for its result.
+    def call(self, action: Callable[[LocalControlPlane], T | Awaitable[T]], timeout: float = 30.0) -> T:
+        """Run a function or coroutine function on the control plane's loop, and return its result.
 
         Raises:
-            TimeoutError: no result in time.
+            TimeoutError: The call did not finish in time.
         """
         assert self._loop is not None, "start the control plane first"
 
         async def run() -> T:
             assert self._plane is not None
-            found = action(self._plane)
-            return cast("T", await found if inspect.isawaitable(found) else found)
+            result = action(self._plane)
+            return cast("T", await result if inspect.isawaitable(result) else result)
 
         return asyncio.run_coroutine_threadsafe(run(), self._loop).result(timeout)
 
     def eventually(self, check: Callable[[], T | None], what: str, timeout: float = 60.0) -> T:
-        """Wait until a check, run in the caller's thread, gives something true; returns that.
+        """Poll `check` in the caller's thread until it returns a truthy value, and return that value.
 
-        It is repeated after every write to the API server, and now and then for what happens elsewhere. A 404 of the
-        check counts as "not yet".
+        The check runs after every write to the API server, and also periodically. A 404 error from it counts as "not
+        yet".
 
         Raises:
-            AssertionError: it did not come true in time.
+            AssertionError: The timeout expired.
         """
-        return eventually(check, what, timeout, changed=self._changed, look_every=_LOOK_EVERY)
+        return eventually(check, what, timeout, changed=self._changed, poll_interval=_POLL_INTERVAL)
 
     def client(self, user: str = "system:admin", groups: tuple[str, ...] = ()) -> SyncClient:
-        """A client for synchronous code, acting as a user."""
+        """Return a synchronous client for a user."""
 
         def run(request: Coroutine[Any, Any, Any]) -> Any:
             assert self._loop is not None, "start the control plane first"
@@ -132,15 +128,13 @@ class HostedControlPlane:
         return SyncClient(self.call(lambda plane: plane.server.local(user, groups)), run)
 
     def write_kubeconfig(self, path: Path) -> Path:
-        """Write a kubeconfig; returns its path."""
+        """Write a kubeconfig and return its path."""
         self.call(lambda plane: plane.write_kubeconfig(path))
         return path
 
     def __enter__(self) -> Self:
-        """Start."""
         self.start()
         return self
 
     def __exit__(self, *_: object) -> None:
-        """Stop."""
         self.stop()

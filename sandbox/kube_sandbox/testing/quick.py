@@ -1,16 +1,16 @@
-"""What makes a cluster of an API server, at the pace of tests."""
+"""The default simulator options of the `cluster` fixture."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.timings import Timings
 
 QUICK_CLUSTER: Final = SimulatorOptions(
-    # Pods start and end quickly. What is repeated keeps its true pace: an hour that is skipped costs few requests, and
-    # a node of a busy machine is not taken for dead.
+    # Pods start and stop quickly. Periodic work keeps its real interval, so that skipping an hour costs few requests
+    # and a busy test host does not make nodes look dead.
     timings=Timings(
         factor=20.0,
         namespace_retry=0.05,
@@ -19,4 +19,4 @@ QUICK_CLUSTER: Final = SimulatorOptions(
     host_node=False,
     nodes=(NodeSpec("node-1"), NodeSpec("node-2")),
 )
-"""Controllers, scheduler, and two nodes whose pods exist only as time: no command of a pod is run."""
+"""Controllers, a scheduler and two simulated nodes. No pod command is run."""

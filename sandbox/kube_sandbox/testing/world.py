@@ -1,4 +1,4 @@
-"""A control plane on a manual clock inside one event loop: an hour of a cluster's life in a moment of a test's."""
+"""Runs a whole cluster on one event loop with a manual clock, so that a test can simulate hours in moments."""
 
 from __future__ import annotations
 
@@ -8,45 +8,45 @@ import time
 from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, Self, TypeVar, cast
 
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.clock import ManualSandboxClock
-from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
+    from kube_sandbox.apimachinery.types import JsonObject, Kind
     from kube_sandbox.client import ApiClient
-    from kube_sandbox.types import JsonObject, Kind
 
 T = TypeVar("T")
 W = TypeVar("W", bound="World")
 
 
 class World:
-    """A running control plane, its clock, and a client of an administrator.
+    """A running control plane with a manual clock and an admin client.
 
-    Time stands still unless `advance` or `eventually` moves it. Everything is in one process; only pods on the host
-    node are real processes and take real time.
+    Time moves only through `advance` and `eventually`. The exception is pods on the host node, which are real processes
+    and take real time.
     """
 
     def __init__(self, options: ControlPlaneOptions | None = None) -> None:
-        """Prepare a world; see ControlPlaneOptions."""
+        """Create the cluster. Enter the context to start it."""
         self.clock = ManualSandboxClock()
-        self.plane = ControlPlane(options, self.clock)
+        self.plane = LocalControlPlane(options, self.clock)
         self._stack = AsyncExitStack()
 
     @property
     def admin(self) -> ApiClient:
-        """A client that may do everything."""
+        """A client with full access."""
         return self.client("system:admin")
 
     def client(self, user: str) -> ApiClient:
-        """A client under another name."""
+        """Return a client for a user."""
         return self.plane.server.local(user)
 
     async def advance(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the clock by `seconds`."""
         await self.clock.advance(seconds)
 
     async def eventually(
@@ -58,66 +58,62 @@ class World:
         step: float = 0.05,
         real_seconds: float = 60.0,
     ) -> T:
-        """Let time pass in small steps until a check gives something true; returns that.
-
-        A 404 of the check counts as "not yet".
+        """Advance the clock in small steps until `check` returns a truthy value, and return that value.
 
         Args:
-            check: Plain or asynchronous.
-            what: What is waited for, for the error.
-            within: Sandbox seconds.
-            step: Sandbox seconds per look.
-            real_seconds: A bound for stories with real processes, in which sandbox time does not run out.
+            check: A function or coroutine function. A 404 error from it counts as "not yet".
+            what: A description of the awaited condition, for the error message.
+            within: The time limit in sandbox seconds.
+            step: The sandbox seconds to advance between checks.
+            real_seconds: The time limit in real seconds, for scenarios that wait for real processes.
 
         Raises:
-            AssertionError: it did not come true.
+            AssertionError: A time limit expired.
         """
-        end, last = self.clock.monotonic() + within, time.monotonic() + real_seconds
+        deadline, real_deadline = self.clock.monotonic() + within, time.monotonic() + real_seconds
         while True:
             try:
-                found = check()
-                result = cast("T", await found if inspect.isawaitable(found) else found)
+                value = check()
+                result = cast("T", await value if inspect.isawaitable(value) else value)
             except ApiStatusError as error:
                 if error.code != 404:
                     raise
             else:
                 if result:
                     return result
-            if self.clock.monotonic() >= end or time.monotonic() >= last:
+            if self.clock.monotonic() >= deadline or time.monotonic() >= real_deadline:
                 raise AssertionError(f"did not happen within {within} s of sandbox time: {what}")
             await self.clock.advance(step)
-            # Real processes and threads need the loop to look at its selectors.
+            # Let the event loop poll for I/O from real processes and threads.
             await asyncio.sleep(0.001)
 
     async def get(self, resource: Kind, name: str, namespace: str = "default") -> JsonObject:
-        """Read an object."""
+        """Get an object."""
         return await self.admin.get(resources.path(resource, namespace, name))
 
     async def items(self, resource: Kind, namespace: str = "default") -> list[JsonObject]:
-        """Read a collection."""
-        found: Iterable[JsonObject] = (await self.admin.list(resources.path(resource, namespace)))["items"]
-        return list(found)
+        """Return the items of a collection."""
+        listed: Iterable[JsonObject] = (await self.admin.list(resources.path(resource, namespace)))["items"]
+        return list(listed)
 
     async def create(self, resource: Kind, body: JsonObject, namespace: str = "default") -> JsonObject:
-        """Create an object; kind and apiVersion are added."""
+        """Create an object, filling in `kind` and `apiVersion`."""
         full = {"apiVersion": resource.api_version, "kind": resource.kind, **body}
         return await self.admin.create(resources.path(resource, namespace), full)
 
     async def __aenter__(self) -> Self:
-        """Start."""
         await self._stack.enter_async_context(self.plane)
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        """Close."""
         await self._stack.aclose()
 
 
-def run_story(story: Callable[[W], Awaitable[None]], world: W) -> None:
-    """Run an asynchronous story from the beginning of a world to its end, with a bound of two real minutes."""
+def run_scenario(scenario: Callable[[W], Awaitable[None]], world: W) -> None:
+    """Start a world, run an asynchronous scenario in it and stop it. The limit is two real minutes."""
 
     async def run() -> None:
         async with asyncio.timeout(120), world:
-            await story(world)
+            await scenario(world)
 
     asyncio.run(run())

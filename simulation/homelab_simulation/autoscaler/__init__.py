@@ -1,6 +1,7 @@
-"""A small autoscaler that plays Cluster Autoscaler towards a cloud provider over gRPC.
+"""A simulated Cluster Autoscaler that calls a cloud provider over the externalgrpc protocol.
 
-It makes the calls of the real one in their order, with its caches, timers and conclusions, for as much as a provider
-can notice; what happens inside the real one beyond that is simplified. Its pace is one factor, its release a knob.
-Start at `loop.Autoscaler`.
+It reproduces what a provider can observe of the real autoscaler: the calls and their order, the caches, the timers and
+the decisions. Everything else is simplified. The speed and the simulated release are configurable.
+
+Start reading at `Autoscaler` in `loop.py`.
 """

@@ -1,4 +1,4 @@
-"""Run the small autoscaler: python -m homelab_simulation.autoscaler --kubeconfig FILE --cloud-config FILE."""
+"""Runs the simulated autoscaler: `python -m homelab_simulation.autoscaler --kubeconfig FILE --cloud-config FILE`."""
 
 from __future__ import annotations
 
@@ -10,20 +10,18 @@ import typer
 
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.runtime.client import Client, Transport
+from homelab_autoscaler.runtime.client.config import ConfigError, load_config
 from homelab_autoscaler.runtime.clock import SystemClock
-from homelab_autoscaler.runtime.config import ConfigError, load_config
 from homelab_autoscaler.runtime.stop import StopSignal
-from homelab_simulation.autoscaler.cloud import Cloud, CrashError
-from homelab_simulation.autoscaler.cloud_config import CloudConfig
 from homelab_simulation.autoscaler.cluster import ApiCluster
-from homelab_simulation.autoscaler.generation import Generation
 from homelab_simulation.autoscaler.loop import Autoscaler
-from homelab_simulation.autoscaler.options import AutoscalerOptions, Times
+from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, CloudConfig, Generation
+from homelab_simulation.autoscaler.provider_client import CrashError, ProviderClient
 
 log = structlog.get_logger("autoscaler")
 
 
-def play(
+def run_autoscaler(
     *,
     cloud_config: Annotated[str, typer.Option(help="YAML file with address, cert, key and cacert.")],
     kubeconfig: Annotated[str | None, typer.Option(help="Kubeconfig file; the usual places if not given.")] = None,
@@ -38,14 +36,14 @@ def play(
         bool, typer.Option("--enforce-node-group-min-size", help="Grow groups below minSize.")
     ] = False,
 ) -> None:
-    """Play Cluster Autoscaler until interrupted."""
+    """Run a simulated Cluster Autoscaler until interrupted."""
     if expander not in {"least-waste", "price"}:
         fail(f'expander "{expander}" is not known: least-waste or price')
     try:
         config = CloudConfig.read(cloud_config)
         options = AutoscalerOptions(
             generation=generation,
-            times=Times(
+            times=AutoscalerDurations(
                 scale_down_unneeded_time=parse_duration(scale_down_unneeded_time).total_seconds(),
                 scale_down_delay_after_add=parse_duration(scale_down_delay_after_add).total_seconds(),
                 max_node_provision_time=parse_duration(max_node_provision_time).total_seconds(),
@@ -63,20 +61,20 @@ def play(
     except (ValueError, ConfigError) as error:
         fail(str(error))
     stop = StopSignal()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: stop.set())
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(signal_number, lambda *_: stop.set())
     with channel:
         try:
-            Autoscaler(ApiCluster(client), Cloud(channel, options), clock, options).run(stop)
+            Autoscaler(ApiCluster(client), ProviderClient(channel, options), clock, options).run(stop)
         except CrashError as error:
             fail(f"the real autoscaler would have crashed here: {error}")
 
 
 def fail(text: str) -> NoReturn:
-    """Say what is wrong and end with status 1."""
+    """Log an error and exit with code 1."""
     log.error(text)
     raise typer.Exit(1)
 
 
 if __name__ == "__main__":
-    typer.run(play)
+    typer.run(run_autoscaler)

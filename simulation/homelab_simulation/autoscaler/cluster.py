@@ -1,4 +1,4 @@
-"""The autoscaler's side towards the API server: nodes and pods as JSON, taints, evictions."""
+"""The autoscaler's access to the Kubernetes API: listing nodes and pods, tainting nodes and evicting pods."""
 
 from __future__ import annotations
 
@@ -8,73 +8,77 @@ from pydantic import Field
 
 from homelab_api.core import Pod
 from homelab_api.meta import JsonObject, KubeObject, ObjectMeta, ResourceInfo
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import ApiError, ConflictError, NotFoundError, TooManyRequestsError
-from homelab_autoscaler.runtime.patch import MergePatch
-from kube_sandbox import objects
+from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
 
 
 class Cluster(Protocol):
-    """What the autoscaler reads and changes."""
+    """The cluster operations that the autoscaler needs."""
 
     def nodes(self) -> list[JsonObject]:
-        """All nodes, by name."""
+        """Return all nodes, sorted by name."""
         ...
 
     def pods(self) -> list[JsonObject]:
-        """All pods."""
+        """Return all pods."""
         ...
 
-    def change_node(self, node: JsonObject, taints: list[JsonObject], *, unschedulable: bool | None) -> bool:
-        """Replace the node's taints and set or lift its cordon (None leaves it); False if it has changed or gone."""
+    def update_node(self, node: JsonObject, taints: list[JsonObject], *, unschedulable: bool | None) -> bool:
+        """Replace a node's taints and cordon or uncordon it. `unschedulable=None` leaves the cordon unchanged.
+
+        Returns:
+            False if the node was modified or deleted in the meantime.
+        """
         ...
 
     def evict(self, pod: JsonObject) -> bool:
-        """Ask to evict the pod; True unless a budget blocks it."""
+        """Request a pod's eviction. Return False if a PodDisruptionBudget blocks it."""
         ...
 
 
-class _Raw(KubeObject):
-    """An object with all its fields: the autoscaler looks at parts that the typed views leave out."""
+class _RawObject(KubeObject):
+    """An object that keeps its whole JSON body, because the autoscaler reads fields that the typed models omit."""
 
     body: JsonObject = Field(default_factory=dict)
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
-        """Keep the whole body."""
+        """Wrap a JSON body."""
         return cls(metadata=ObjectMeta.model_validate(body.get("metadata") or {}), body=body)
 
 
-class _RawNode(_Raw):
+class _RawNode(_RawObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Node", "nodes", namespaced=False)
 
 
-class _RawPod(_Raw):
+class _RawPod(_RawObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Pod", "pods")
 
 
 class ApiCluster:
-    """A cluster behind an API server.
+    """A `Cluster` backed by an API server.
 
     Args:
-        client: the runtime's client, with an identity of the autoscaler's own.
+        client: A client from the operator's runtime, with the autoscaler's own identity.
     """
 
     def __init__(self, client: Client) -> None:
         self._client = client
 
     def nodes(self) -> list[JsonObject]:
-        """See Cluster."""
+        """Return all nodes."""
         return [node.body for node in self._client.list(_RawNode).items]
 
     def pods(self) -> list[JsonObject]:
-        """See Cluster."""
+        """Return all pods."""
         return [pod.body for pod in self._client.list(_RawPod).items]
 
-    def change_node(self, node: JsonObject, taints: list[JsonObject], *, unschedulable: bool | None) -> bool:
-        """See Cluster."""
+    def update_node(self, node: JsonObject, taints: list[JsonObject], *, unschedulable: bool | None) -> bool:
+        """Patch a node's taints and cordon. Return False if the node was modified or deleted in the meantime."""
         spec: JsonObject = {"taints": taints or None}
         if unschedulable is not None:
             spec["unschedulable"] = unschedulable or None
@@ -87,7 +91,7 @@ class ApiCluster:
         return True
 
     def evict(self, pod: JsonObject) -> bool:
-        """See Cluster."""
+        """Request a pod's eviction. Return False if a PodDisruptionBudget blocks it."""
         try:
             self._client.evict(Pod.from_json(pod))
         except TooManyRequestsError:

@@ -1,7 +1,6 @@
-"""The loop: the calls of the real autoscaler in their order.
+"""The main loop of the simulated autoscaler, which makes the real autoscaler's calls in the same order.
 
-Order and conclusions follow what is documented of the real one (the contract notes' sections 3 and 4), release line by
-release line. Start here: `Autoscaler.loop_once` for tests, `Autoscaler.run` for a process.
+Tests call `Autoscaler.loop_once`, and the command calls `Autoscaler.run`. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -9,106 +8,106 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.runtime.errors import ApiError
-from homelab_simulation.autoscaler.cloud import CallError
-from homelab_simulation.autoscaler.grow import Grower
-from homelab_simulation.autoscaler.mend import Mender
-from homelab_simulation.autoscaler.observe import Observer
-from homelab_simulation.autoscaler.picture import cluster_is_healthy
-from homelab_simulation.autoscaler.shrink import Shrinker
-from homelab_simulation.autoscaler.step import LoopOverError, Parts, Scene
+from homelab_simulation.autoscaler.context import AutoscalerContext, ClusterSnapshot, IterationAbortedError
+from homelab_simulation.autoscaler.node_groups import is_cluster_healthy
+from homelab_simulation.autoscaler.observe import ObserveStep
+from homelab_simulation.autoscaler.provider_client import CallError
+from homelab_simulation.autoscaler.recovery import RecoveryStep
+from homelab_simulation.autoscaler.scale_down import ScaleDownStep
+from homelab_simulation.autoscaler.scale_up import ScaleUpStep
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
-    from homelab_simulation.autoscaler.cloud import Cloud
     from homelab_simulation.autoscaler.cluster import Cluster
-    from homelab_simulation.autoscaler.memory import Happening
     from homelab_simulation.autoscaler.options import AutoscalerOptions
+    from homelab_simulation.autoscaler.provider_client import ProviderClient
+    from homelab_simulation.autoscaler.state import JournalEntry
 
 _ADVANCES_PER_SCAN: Final = 10
-_ACTIONS: Final = frozenset({"ScaledUp", "ScaleDownStarted", "NodeDeleted"})
+_SCALING_ENTRY_KINDS: Final = frozenset({"ScaledUp", "ScaleDownStarted", "NodeDeleted"})
 
 
 class Autoscaler:
-    """Plays Cluster Autoscaler; making a new one is a restart, since all memory is in it.
+    """A simulated Cluster Autoscaler. It holds all its state, so creating a new one simulates a restart.
 
     Args:
-        cluster: nodes and pods.
-        cloud: the provider.
-        clock: all times.
-        options: flags.
+        cluster: Access to nodes and pods.
+        cloud: The client for the cloud provider.
+        clock: The source of time.
+        options: The autoscaler's flags.
     """
 
-    def __init__(self, cluster: Cluster, cloud: Cloud, clock: Clock, options: AutoscalerOptions) -> None:
-        parts = Parts(cluster, cloud, clock, options)
-        self.memory = parts.memory
-        self.scene = Scene()
-        self._parts = parts
-        self._observer = Observer(parts)
-        self._mender = Mender(parts)
-        self._grower = Grower(parts)
-        self._shrinker = Shrinker(parts, self._observer)
+    def __init__(self, cluster: Cluster, cloud: ProviderClient, clock: Clock, options: AutoscalerOptions) -> None:
+        context = AutoscalerContext(cluster, cloud, clock, options)
+        self.memory = context.memory
+        self.snapshot = ClusterSnapshot()
+        self._context = context
+        self._observer = ObserveStep(context)
+        self._recovery = RecoveryStep(context)
+        self._scale_up = ScaleUpStep(context)
+        self._scale_down = ScaleDownStep(context, self._observer)
 
     def run(self, stop: StopSignal) -> None:
-        """Loop until stopped, then say so to the provider.
+        """Run the loop until stopped, then call the provider's Cleanup.
 
         Raises:
-            CrashError: an answer that would have ended the real process.
+            CrashError: A provider response would have crashed the real autoscaler.
         """
-        clock, options = self._parts.clock, self._parts.options
+        clock, options = self._context.clock, self._context.options
         step = options.times.scan_interval / _ADVANCES_PER_SCAN
         while not stop.is_set():
-            acted = self.loop_once()
-            # Newer releases loop again at once after they have scaled something.
-            pauses = 1 if acted and options.generation.asks_before_refresh else _ADVANCES_PER_SCAN
+            scaled = self.loop_once()
+            # Newer releases start the next iteration immediately after scaling.
+            pauses = 1 if scaled and options.generation.queries_before_refresh else _ADVANCES_PER_SCAN
             for _ in range(pauses):
                 if clock.sleep(step, stop):
                     break
                 self.advance()
         try:
-            self._parts.cloud.cleanup()
+            self._context.cloud.cleanup()
         except CallError as error:
-            self._observer.note("CleanupFailed", "", str(error))
+            self._observer.add_journal_entry("CleanupFailed", "", str(error))
 
     def loop_once(self) -> bool:
-        """One loop; whether it scaled anything.
+        """Run one iteration and return whether it scaled anything.
 
         Raises:
-            CrashError: see run.
+            CrashError: A provider response would have crashed the real autoscaler.
         """
         before = len(self.memory.journal)
         try:
-            self._loop()
-        except LoopOverError as over:
-            self._observer.note("LoopEnded", "", str(over))
+            self._run_iteration()
+        except IterationAbortedError as aborted:
+            self._observer.add_journal_entry("LoopEnded", "", str(aborted))
         except ApiError as error:
-            self._observer.note("LoopFailed", "", f"the API server: {error}")
-        return any(entry.kind in _ACTIONS for entry in self.memory.journal[before:])
+            self._observer.add_journal_entry("LoopFailed", "", f"the API server: {error}")
+        return any(entry.kind in _SCALING_ENTRY_KINDS for entry in self.memory.journal[before:])
 
     def advance(self) -> None:
-        """Move deletions on between two loops; an unreachable API server leaves them where they are."""
+        """Advance the node deletions in progress. If the API server is unreachable, they are retried later."""
         try:
-            self._shrinker.advance()
+            self._scale_down.advance()
         except ApiError as error:
-            self._observer.note("LoopFailed", "", f"the API server: {error}")
+            self._observer.add_journal_entry("LoopFailed", "", f"the API server: {error}")
 
-    def journal(self, kind: str) -> list[Happening]:
-        """What happened of one kind, in order."""
+    def journal(self, kind: str) -> list[JournalEntry]:
+        """Return the journal entries of one kind, oldest first."""
         return [entry for entry in self.memory.journal if entry.kind == kind]
 
-    def _loop(self) -> None:
-        options = self._parts.options
-        self.scene = scene = self._observer.observe()
-        self._mender.settle_requests(scene)
-        self._mender.note_create_errors(scene)
-        if self._mender.remove_overdue(scene):
-            raise LoopOverError("unregistered instances were removed")
-        if not cluster_is_healthy(scene.ready, options.ok_total_unready, options.max_total_unready_percentage):
-            raise LoopOverError("the cluster is not ready for autoscaling: too many nodes are unready")
-        self._mender.clean_create_errors(scene)
-        self._mender.fix_sizes(scene)
-        self._shrinker.advance()
-        if not self._grower.grow(scene):
-            self._shrinker.shrink(scene)
+    def _run_iteration(self) -> None:
+        options = self._context.options
+        self.snapshot = snapshot = self._observer.observe()
+        self._recovery.update_scale_up_requests(snapshot)
+        self._recovery.handle_new_create_errors(snapshot)
+        if self._recovery.remove_long_unregistered(snapshot):
+            raise IterationAbortedError("unregistered instances were removed")
+        if not is_cluster_healthy(snapshot.ready, options.ok_total_unready, options.max_total_unready_percentage):
+            raise IterationAbortedError("the cluster is not ready for autoscaling: too many nodes are unready")
+        self._recovery.delete_failed_instances(snapshot)
+        self._recovery.fix_target_sizes(snapshot)
+        self._scale_down.advance()
+        if not self._scale_up.scale_up(snapshot):
+            self._scale_down.scale_down(snapshot)
         if options.enforce_min_size:
-            self._grower.enforce_min_size(scene)
+            self._scale_up.enforce_min_size(snapshot)

@@ -1,18 +1,90 @@
-"""The flags of the autoscaler that a provider can notice, with their defaults."""
+"""Configuration of the simulated autoscaler: the simulated release, its flags and the `--cloud-config` file.
+
+Only differences and flags that a provider can observe are modeled.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, fields, replace
+from enum import Enum
+from pathlib import Path
 from typing import Literal, Self
 
-from homelab_simulation.autoscaler.generation import Generation
+import grpc
+import yaml
+
+
+class Generation(Enum):
+    """A range of Cluster Autoscaler releases that behave the same towards a provider.
+
+    V1_33 covers 1.29 to 1.33, plus 1.34.0 and 1.34.1. V1_34 covers 1.34.2 and later 1.34 releases.
+    """
+
+    V1_33 = "1.33"
+    V1_34 = "1.34"
+    V1_35 = "1.35"
+    V1_36 = "1.36"
+
+    @property
+    def uses_old_fields(self) -> bool:
+        """Whether it uses the Kubernetes-typed protobuf fields (durations in nanoseconds and `nodeInfo`)."""
+        return self in {Generation.V1_33, Generation.V1_34}
+
+    @property
+    def uses_new_fields(self) -> bool:
+        """Whether it uses the protobuf well-known types and `nodeBytes`. These win if a release supports both."""
+        return self is not Generation.V1_33
+
+    @property
+    def crashes_without_durations(self) -> bool:
+        """Whether group options without a duration crash it. Later releases read a missing duration as 0."""
+        return self.uses_old_fields
+
+    @property
+    def has_startup_time_per_group(self) -> bool:
+        """Whether the node startup time is a per-group option.
+
+        The protocol lacks it, so returned options set it to 0.
+        """
+        return self in {Generation.V1_35, Generation.V1_36}
+
+    @property
+    def queries_before_refresh(self) -> bool:
+        """Whether it requests the group and template of ready nodes before calling Refresh."""
+        return self in {Generation.V1_35, Generation.V1_36}
+
+    @property
+    def cordons(self) -> bool:
+        """Whether it cordons a node before deleting it by default."""
+        return self is not Generation.V1_33
+
+    @property
+    def reverts_timed_out_scale_ups(self) -> bool:
+        """Whether it reverts a timed-out scale-up by calling DecreaseTargetSize."""
+        return self is Generation.V1_36
+
+    @property
+    def needs_request_for_upcoming(self) -> bool:
+        """Whether upcoming nodes count only while a scale-up request is tracked and the group is not in backoff."""
+        return self is Generation.V1_36
+
+    @property
+    def queries_template_after_delete(self) -> bool:
+        """Whether it requests the group's template after a successful deletion."""
+        return self is Generation.V1_36
+
+    @property
+    def crashes_when_node_loses_group(self) -> bool:
+        """Whether it crashes if a node loses its group during scale-down."""
+        return self is not Generation.V1_36
+
 
 Expander = Literal["least-waste", "price"]
 
 
 @dataclass(frozen=True, slots=True)
-class Times:
-    """Everything that is a time, in seconds; names follow the flags."""
+class AutoscalerDurations:
+    """The autoscaler's durations in seconds. The names follow the real flags."""
 
     scan_interval: float = 10.0
     scale_down_unneeded_time: float = 600.0
@@ -34,10 +106,10 @@ class Times:
     deletion_memory: float = 300.0
 
     def scaled(self, factor: float) -> Self:
-        """Every time divided by `factor`.
+        """Return a copy with every duration divided by `factor`.
 
         Raises:
-            ValueError: the factor is not positive.
+            ValueError: The factor is not positive.
         """
         if factor <= 0:
             raise ValueError(f"speed {factor} must be greater than 0: 20 means twenty times faster")
@@ -46,28 +118,28 @@ class Times:
 
 @dataclass(frozen=True, slots=True)
 class AutoscalerOptions:
-    """Flags. Times are scaled together; the deadline of a call is real and is not.
+    """The autoscaler's flags, with the real defaults.
 
     Attributes:
-        generation: which release line is played.
-        times: all times.
-        utilization_threshold: a node with less requested than this share may go.
-        gpu_utilization_threshold: the same for nodes with a GPU.
-        zero_or_max: flag default of zeroOrMaxNodeScaling.
-        ignore_daemon_sets: flag default of ignoreDaemonSetsUtilization.
-        ok_total_unready: unready nodes that are always all right.
-        max_total_unready_percentage: share of unready nodes beyond which it does nothing.
-        enforce_min_size: grow groups that are below minSize.
-        max_empty_bulk_delete: nodes that one loop may begin to delete.
-        max_soft_taints: candidate taints that one loop may change.
-        startup_taints: keys of taints that a starting node carries.
-        skip_system_pods: pods of kube-system keep their node.
-        expander: how to choose among groups.
-        call_timeout: deadline of every call, in real seconds.
+        generation: The release to simulate.
+        times: All durations that `scaled` shortens.
+        utilization_threshold: A node whose requested fraction is below this value may be removed.
+        gpu_utilization_threshold: The same for nodes with a GPU.
+        zero_or_max: The default for a group's zeroOrMaxNodeScaling.
+        ignore_daemon_sets: The default for a group's ignoreDaemonSetsUtilization.
+        ok_total_unready: The number of unready nodes that is always tolerated.
+        max_total_unready_percentage: Autoscaling stops if a larger percentage of nodes is unready.
+        enforce_min_size: Scale up groups that are below their minSize.
+        max_empty_bulk_delete: The most node deletions that one iteration may start.
+        max_soft_taints: The most deletion candidate taints that one iteration may add or remove.
+        startup_taints: The keys of taints that mark a node as still starting.
+        skip_system_pods: Never remove a node that runs kube-system pods.
+        expander: The strategy for choosing the group to scale up.
+        call_timeout: The timeout of each provider call, in real seconds. It is never scaled.
     """
 
     generation: Generation = Generation.V1_36
-    times: Times = Times()
+    times: AutoscalerDurations = AutoscalerDurations()
     utilization_threshold: float = 0.5
     gpu_utilization_threshold: float = 0.5
     zero_or_max: bool = False
@@ -83,5 +155,59 @@ class AutoscalerOptions:
     call_timeout: float = 5.0
 
     def scaled(self, factor: float) -> Self:
-        """The same flags with every time divided by `factor`."""
+        """Return a copy with every duration in `times` divided by `factor`."""
         return replace(self, times=self.times.scaled(factor))
+
+
+@dataclass(frozen=True, slots=True)
+class CloudConfig:
+    """The contents of the `--cloud-config` file, which describes how to reach the provider.
+
+    Attributes:
+        address: The provider's `host:port`.
+        cert: The path of the PEM client certificate. If it is empty, the connection is plaintext.
+        key: The path of the PEM client key.
+        cacert: The path of the PEM CA certificate.
+        grpc_timeout: The timeout of each call, in seconds.
+    """
+
+    address: str
+    cert: str = ""
+    key: str = ""
+    cacert: str = ""
+    grpc_timeout: float = 5.0
+
+    @classmethod
+    def read(cls, path: str) -> CloudConfig:
+        """Read the configuration from a YAML file.
+
+        Raises:
+            ValueError: The file is unreadable or invalid.
+        """
+        try:
+            body = yaml.safe_load(Path(path).read_text())
+        except (OSError, yaml.YAMLError) as error:
+            raise ValueError(f"cannot read cloud-config {path}: {error}") from error
+        if not isinstance(body, dict) or ":" not in str(body.get("address", "")):
+            raise ValueError(f"cloud-config {path} needs an address of the form host:port")
+        timeout = str(body.get("grpc_timeout", "5s")).removesuffix("s")
+        try:
+            seconds = float(timeout)
+        except ValueError:
+            raise ValueError(f'cloud-config {path}: grpc_timeout "{timeout}" must be seconds, like 10s') from None
+        files = {name: str(body.get(name, "")) for name in ("cert", "key", "cacert")}
+        return cls(str(body["address"]), grpc_timeout=seconds, **files)
+
+    def channel(self) -> grpc.Channel:
+        """Create the gRPC channel. It connects on the first call.
+
+        Raises:
+            ValueError: A certificate or key file is unreadable.
+        """
+        if not self.cert:
+            return grpc.insecure_channel(self.address)
+        try:
+            pem = {name: Path(getattr(self, name)).read_bytes() for name in ("cacert", "key", "cert")}
+        except OSError as error:
+            raise ValueError(f"cloud-config: cannot read {error.filename}: {error.strerror}") from error
+        return grpc.secure_channel(self.address, grpc.ssl_channel_credentials(pem["cacert"], pem["key"], pem["cert"]))

@@ -1,67 +1,81 @@
-"""Which nodes are not needed. Pure."""
+"""Scale-down: finds unneeded nodes, then taints, drains and deletes them."""
 
 from __future__ import annotations
 
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
-from homelab_simulation.autoscaler.picture import SCALE_DOWN_DISABLED
-from homelab_simulation.autoscaler.scale_up import place
-from kube_sandbox import objects
+from homelab_simulation.autoscaler.context import LoopStep, unix_time, without_taint
+from homelab_simulation.autoscaler.node_groups import (
+    DELETION_CANDIDATE_TAINT,
+    SCALE_DOWN_DISABLED,
+    TO_BE_DELETED_TAINT,
+    has_taint,
+)
+from homelab_simulation.autoscaler.provider_client import CallError, CrashError
+from homelab_simulation.autoscaler.scale_up import place_pods
+from homelab_simulation.autoscaler.state import NodeDeletion
+from kube_sandbox.apimachinery import objects
 from kube_sandbox.scheduling.fit import NodeState, pod_requests
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.meta import JsonObject
-    from homelab_simulation.autoscaler.cloud import GroupOptions
+    from homelab_simulation.autoscaler.context import AutoscalerContext, ClusterSnapshot
+    from homelab_simulation.autoscaler.observe import ObserveStep
+    from homelab_simulation.autoscaler.provider_client import GroupOptions
 
-_SAFE: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
-_MIRROR: Final = "kubernetes.io/config.mirror"
+_SAFE_TO_EVICT_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+_MIRROR_ANNOTATION: Final = "kubernetes.io/config.mirror"
 
 
-def residents(node: JsonObject, pods: Sequence[JsonObject]) -> list[JsonObject]:
-    """Pods on the node that must find another: not finished, of no DaemonSet, not static."""
+def pods_to_move(node: JsonObject, pods: Sequence[JsonObject]) -> list[JsonObject]:
+    """Return the node's pods that would need another node. This excludes DaemonSet, static and ending pods."""
     return [
         pod
         for pod in pods
         if objects.spec(pod).get("nodeName") == objects.name(node)
         and not objects.is_finished_pod(pod)
         and not objects.is_deleting(pod)
-        and not _stays(pod)
+        and not _is_daemon_or_static(pod)
     ]
 
 
 def utilization(node: JsonObject, pods: Sequence[JsonObject], *, with_daemon_sets: bool) -> float:
-    """The larger of the requested shares of cpu and memory."""
-    own = [
+    """Return the requested fraction of the node's CPU or memory, whichever is larger."""
+    node_pods = [
         pod
         for pod in pods
         if objects.spec(pod).get("nodeName") == objects.name(node)
         and not objects.is_finished_pod(pod)
-        and (with_daemon_sets or not _stays(pod))
+        and (with_daemon_sets or not _is_daemon_or_static(pod))
     ]
     allocatable = NodeState(node).allocatable
     shares = [Fraction(0)]
     for name in ("cpu", "memory"):
         total = allocatable.get(name, Fraction(0))
         if total > 0:
-            used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in own), Fraction(0))
+            used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in node_pods), Fraction(0))
             shares.append(used / total)
     return float(max(shares))
 
 
-def keeps_its_node(pod: JsonObject, *, skip_system_pods: bool) -> bool:
-    """Whether the pod must not be moved: it says so, nobody would make it again, or it is of the system."""
-    said = objects.annotations(pod).get(_SAFE)
-    if said is not None:
-        return said != "true"
+def blocks_scale_down(pod: JsonObject, *, skip_system_pods: bool) -> bool:
+    """Return whether a pod prevents its node's removal.
+
+    The safe-to-evict annotation decides if it is set. Otherwise a pod blocks removal if it has no controller, or if it
+    is in kube-system and `skip_system_pods` is set.
+    """
+    safe_to_evict = objects.annotations(pod).get(_SAFE_TO_EVICT_ANNOTATION)
+    if safe_to_evict is not None:
+        return safe_to_evict != "true"
     if objects.controller_of(pod) is None:
         return True
     return skip_system_pods and objects.namespace(pod) == "kube-system"
 
 
-def removable(
+def is_removable(
     node: JsonObject,
     pods: Sequence[JsonObject],
     others: Sequence[NodeState],
@@ -70,19 +84,194 @@ def removable(
     ready: bool,
     skip_system_pods: bool,
 ) -> bool:
-    """Whether the node is of little use and its pods fit elsewhere; an unready one always is of little use."""
+    """Return whether a node is underutilized or unready, and all its pods can move to the other nodes."""
     if objects.annotations(node).get(SCALE_DOWN_DISABLED) == "true":
         return False
     used = utilization(node, pods, with_daemon_sets=not options.ignore_daemon_sets)
     if ready and used >= options.utilization_threshold and used > 0:
         return False
-    moving = residents(node, pods)
-    if any(keeps_its_node(pod, skip_system_pods=skip_system_pods) for pod in moving):
+    moving = pods_to_move(node, pods)
+    if any(blocks_scale_down(pod, skip_system_pods=skip_system_pods) for pod in moving):
         return False
-    return not place(moving, list(others))
+    return not place_pods(moving, list(others))
 
 
-def _stays(pod: JsonObject) -> bool:
-    """DaemonSet and static pods go with their node."""
+def _is_daemon_or_static(pod: JsonObject) -> bool:
+    """Return whether the pod is a DaemonSet pod or a static pod, which are never rescheduled."""
     owner = objects.controller_of(pod)
-    return _MIRROR in objects.annotations(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
+    return _MIRROR_ANNOTATION in objects.annotations(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
+
+
+class ScaleDownStep(LoopStep):
+    """The step of the loop that removes nodes.
+
+    The real autoscaler deletes nodes in goroutines. Here `advance` moves each deletion forward explicitly, so that a
+    test can stop at any point.
+    """
+
+    def __init__(self, context: AutoscalerContext, observer: ObserveStep) -> None:
+        super().__init__(context)
+        self._observer = observer
+
+    def scale_down(self, snapshot: ClusterSnapshot) -> None:
+        """Find the unneeded nodes, and start deleting those that have been unneeded for long enough."""
+        now = self._clock.monotonic()
+        unneeded = self._unneeded_nodes(snapshot)
+        since = self._memory.unneeded_since
+        self._memory.unneeded_since = {name: since.get(name, now) for name in unneeded}
+        self._update_candidate_taints(snapshot, unneeded)
+        times = self._times
+        for at, delay in (
+            (self._memory.added_at, times.scale_down_delay_after_add),
+            (self._memory.removed_at, times.scale_down_delay_after_delete),
+            (self._memory.failed_at, times.scale_down_delay_after_failure),
+        ):
+            if at is not None and now - at < delay:
+                return
+        started = 0
+        for name in unneeded:
+            if started >= self._options.max_empty_bulk_delete:
+                break
+            started += self._try_start_deletion(snapshot, name, now)
+
+    def _try_start_deletion(self, snapshot: ClusterSnapshot, name: str, now: float) -> bool:
+        node = next(node for node in snapshot.nodes if objects.name(node) == name)
+        group_state = snapshot.group_states[snapshot.group_of_node[name]]
+        try:
+            options = self._cloud.group_options(group_state.id)
+            target = self._cloud.target_size(group_state.id)
+        except CallError as error:
+            self.add_journal_entry("ScaleDownRefused", name, str(error))
+            return False
+        required_time = options.unneeded_time if snapshot.ready[name] else options.unready_time
+        if now - self._memory.unneeded_since[name] < required_time:
+            return False
+        deleting_count = sum(deletion.group == group_state.id for deletion in self._memory.deletions.values())
+        if target - deleting_count <= group_state.group.min_size:
+            return False
+        taints = [
+            *without_taint(node, DELETION_CANDIDATE_TAINT),
+            {"key": TO_BE_DELETED_TAINT, "value": unix_time(self._clock), "effect": "NoSchedule"},
+        ]
+        cordon = True if self._options.generation.cordons else None
+        if not self._cluster.update_node(node, taints, unschedulable=cordon):
+            return False
+        self._memory.deletions[name] = NodeDeletion(name, group_state.id, now)
+        self.add_journal_entry("ScaleDownStarted", name)
+        return True
+
+    def _unneeded_nodes(self, snapshot: ClusterSnapshot) -> list[str]:
+        """Return the names of the removable nodes, starting with the one that has been unneeded the longest."""
+        unneeded = []
+        now = self._clock.monotonic()
+        excluded: set[str] = set()
+        for node in snapshot.nodes:
+            name = objects.name(node)
+            group_id = snapshot.group_of_node.get(name)
+            if group_id is None or name in self._memory.deletions:
+                continue
+            deleted_at = self._memory.deleted_at.get(name)
+            if has_taint(node, TO_BE_DELETED_TAINT) and not (
+                deleted_at is not None and now - deleted_at >= self._times.deletion_memory
+            ):
+                continue
+            others = [
+                state
+                for state in snapshot.schedulable_nodes()
+                if objects.name(state.node) != name and objects.name(state.node) not in excluded
+            ]
+            options = snapshot.group_states[group_id].options
+            ready = snapshot.ready[name]
+            if is_removable(
+                node, snapshot.pods, others, options, ready=ready, skip_system_pods=self._options.skip_system_pods
+            ):
+                unneeded.append(name)
+                excluded.add(name)
+        return sorted(unneeded, key=lambda name: (self._memory.unneeded_since.get(name, now), name))
+
+    def _update_candidate_taints(self, snapshot: ClusterSnapshot, unneeded: Sequence[str]) -> None:
+        """Add or remove the deletion candidate taint on a limited number of nodes, looking up each node's group again."""
+        changes = 0
+        for node in snapshot.nodes:
+            name = objects.name(node)
+            is_tainted, is_unneeded = has_taint(node, DELETION_CANDIDATE_TAINT), name in unneeded
+            if (
+                is_tainted == is_unneeded
+                or changes >= self._options.max_soft_taints
+                or has_taint(node, TO_BE_DELETED_TAINT)
+            ):
+                continue
+            if self.group_of(node) is None:
+                continue
+            taint = {"key": DELETION_CANDIDATE_TAINT, "value": unix_time(self._clock), "effect": "PreferNoSchedule"}
+            taints = (
+                [*without_taint(node, DELETION_CANDIDATE_TAINT), taint]
+                if is_unneeded
+                else without_taint(node, DELETION_CANDIDATE_TAINT)
+            )
+            changes += self._cluster.update_node(node, taints, unschedulable=None)
+
+    def advance(self) -> None:
+        """Advance each deletion: wait after tainting, evict the pods, wait for them, then call the provider."""
+        if not self._memory.deletions:
+            return
+        nodes = {objects.name(node): node for node in self._cluster.nodes()}
+        pods = self._cluster.pods()
+        now = self._clock.monotonic()
+        for deletion in list(self._memory.deletions.values()):
+            node = nodes.get(deletion.node)
+            if node is None:
+                del self._memory.deletions[deletion.node]
+            elif now - deletion.tainted_at >= self._times.node_delete_delay_after_taint:
+                self._drain(deletion, node, pods, now)
+
+    def _drain(self, deletion: NodeDeletion, node: JsonObject, pods: Sequence[JsonObject], now: float) -> None:
+        remaining = [
+            pod
+            for pod in pods
+            if objects.spec(pod).get("nodeName") == deletion.node
+            and not objects.is_finished_pod(pod)
+            and (objects.is_deleting(pod) or pod in pods_to_move(node, pods))
+        ]
+        if deletion.evicting_since is None:
+            deletion.evicting_since = now
+        limit = self._times.max_pod_eviction_time
+        for pod in remaining:
+            if not objects.is_deleting(pod) and not self._cluster.evict(pod) and now - deletion.evicting_since > limit:
+                self._abort_deletion(deletion, node, f"pod {objects.name(pod)} cannot be evicted")
+                return
+        if remaining and now - deletion.evicting_since <= self._times.max_graceful_termination:
+            return
+        self._delete_via_provider(deletion, node)
+
+    def _delete_via_provider(self, deletion: NodeDeletion, node: JsonObject) -> None:
+        try:
+            group = self._cloud.group_of(node)
+        except CallError as error:
+            self._abort_deletion(deletion, node, str(error))
+            return
+        if group is None:
+            if self._options.generation.crashes_when_node_loses_group:
+                raise CrashError(f"node {deletion.node} lost its group in the middle of its scale-down")
+            self._abort_deletion(deletion, node, "it has no group any more")
+            return
+        try:
+            self._cloud.delete(deletion.group, [node])
+        except CallError as error:
+            self._abort_deletion(deletion, node, str(error))
+            return
+        now = self._clock.monotonic()
+        del self._memory.deletions[deletion.node]
+        self._memory.deleted_at[deletion.node] = now
+        self._memory.removed_at = now
+        self._memory.unneeded_since.pop(deletion.node, None)
+        self.add_journal_entry("NodeDeleted", deletion.node)
+        if self._options.generation.queries_template_after_delete:
+            self._observer.template(deletion.group)
+
+    def _abort_deletion(self, deletion: NodeDeletion, node: JsonObject, reason: str) -> None:
+        """Abort a deletion, and remove the node's taint and cordon."""
+        del self._memory.deletions[deletion.node]
+        self._memory.failed_at = self._clock.monotonic()
+        self._cluster.update_node(node, without_taint(node, TO_BE_DELETED_TAINT), unschedulable=False)
+        self.add_journal_entry("ScaleDownFailed", deletion.node, reason)

@@ -1,4 +1,4 @@
-"""Which group grows by how many for the pods that wait. Pure, but for prices."""
+"""Scale-up: decides which group to grow for the unschedulable pods, and by how many nodes."""
 
 from __future__ import annotations
 
@@ -6,28 +6,32 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
-from homelab_simulation.autoscaler.picture import template_states
-from kube_sandbox import objects
-from kube_sandbox.scheduling.fit import NodeState, obstacles, pod_requests
+from homelab_simulation.autoscaler.context import LoopStep
+from homelab_simulation.autoscaler.node_groups import template_states
+from homelab_simulation.autoscaler.provider_client import CallError
+from kube_sandbox.apimachinery import objects
+from kube_sandbox.scheduling.fit import NodeState, pod_requests, unfit_reasons
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
+    from homelab_simulation.autoscaler.context import ClusterSnapshot
+    from homelab_simulation.autoscaler.node_groups import GroupState
 
-_COMPARED: Final = ("cpu", "memory")
+_WASTE_RESOURCES: Final = ("cpu", "memory")
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """One way to grow.
+class ExpansionOption:
+    """One possible scale-up.
 
     Attributes:
-        group: id.
-        count: machines more.
-        pods: the pods that they would hold.
-        template: what such a machine is.
+        group: The group's ID.
+        count: The number of nodes to add.
+        pods: The pods that would fit on the new nodes.
+        template: The template for the new nodes.
     """
 
     group: str
@@ -36,59 +40,165 @@ class Choice:
     template: JsonObject
 
 
-def waiting(pods: Sequence[JsonObject], now: datetime, delay: float) -> list[JsonObject]:
-    """Pods that the scheduler could not place, and that are not brand new."""
-    found = []
+def unschedulable_pods(pods: Sequence[JsonObject], now: datetime, delay: float) -> list[JsonObject]:
+    """Return the pods that the scheduler marked as unschedulable and that are at least `delay` seconds old."""
+    result = []
     for pod in pods:
         scheduled = objects.condition(pod, "PodScheduled") or {}
-        refused = scheduled.get("status") == "False" and scheduled.get("reason") == "Unschedulable"
+        is_unschedulable = scheduled.get("status") == "False" and scheduled.get("reason") == "Unschedulable"
         created = objects.parse_time(objects.metadata(pod).get("creationTimestamp"))
-        settled = created is None or (now - created).total_seconds() >= delay
-        if refused and settled and not objects.spec(pod).get("nodeName") and not objects.is_deleting(pod):
-            found.append(pod)
-    return found
+        is_old_enough = created is None or (now - created).total_seconds() >= delay
+        if (
+            is_unschedulable
+            and is_old_enough
+            and not objects.spec(pod).get("nodeName")
+            and not objects.is_deleting(pod)
+        ):
+            result.append(pod)
+    return result
 
 
-def place(pods: Sequence[JsonObject], states: list[NodeState]) -> list[JsonObject]:
-    """Put pods on the first node that takes each; `states` is updated; the pods that are left."""
-    left = []
+def place_pods(pods: Sequence[JsonObject], states: list[NodeState]) -> list[JsonObject]:
+    """Place each pod on the first node where it fits, and return the pods that fit nowhere.
+
+    `states` is updated in place.
+    """
+    unplaced = []
     for pod in pods:
-        for number, state in enumerate(states):
-            if not obstacles(pod, state):
-                states[number] = state.with_pod(pod_requests(pod))
+        for index, state in enumerate(states):
+            if not unfit_reasons(pod, state):
+                states[index] = state.with_pod(pod_requests(pod))
                 break
         else:
-            left.append(pod)
-    return left
+            unplaced.append(pod)
+    return unplaced
 
 
-def estimate(group: str, template: JsonObject, pods: Sequence[JsonObject], limit: int) -> Choice | None:
-    """How many machines like the template the pods need, at most `limit`; None if none would help.
+def estimate_nodes(group: str, template: JsonObject, pods: Sequence[JsonObject], limit: int) -> ExpansionOption | None:
+    """Estimate how many template nodes the pods need, up to `limit`. Return None if no pod fits the template.
 
-    The largest pods are placed first, each on the first machine that takes it.
+    This uses first-fit decreasing bin packing.
     """
     states: list[NodeState] = []
     placed = []
-    for pod in sorted(pods, key=_weight, reverse=True):
-        if place([pod], states):
-            fresh = template_states(template, 1, len(states))
-            if len(states) >= limit or place([pod], fresh):
+    for pod in sorted(pods, key=_pod_size, reverse=True):
+        if place_pods([pod], states):
+            new_node = template_states(template, 1, len(states))
+            if len(states) >= limit or place_pods([pod], new_node):
                 continue
-            states.extend(fresh)
+            states.extend(new_node)
         placed.append(pod)
-    return Choice(group, len(states), placed, template) if states else None
+    return ExpansionOption(group, len(states), placed, template) if states else None
 
 
-def wasted(choice: Choice) -> Fraction:
-    """The share of cpu and memory that would stay unused: the least-waste expander takes the smallest."""
+def wasted_fraction(option: ExpansionOption) -> Fraction:
+    """Return the unused fractions of CPU and memory, added together. The least-waste expander minimizes this."""
     shares = []
-    for name in _COMPARED:
-        capacity = NodeState(choice.template).allocatable.get(name, Fraction(0)) * choice.count
-        used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in choice.pods), Fraction(0))
+    for name in _WASTE_RESOURCES:
+        capacity = NodeState(option.template).allocatable.get(name, Fraction(0)) * option.count
+        used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in option.pods), Fraction(0))
         shares.append((capacity - used) / capacity if capacity > 0 else Fraction(0))
     return sum(shares, Fraction(0))
 
 
-def _weight(pod: JsonObject) -> tuple[Fraction, Fraction]:
+def _pod_size(pod: JsonObject) -> tuple[Fraction, Fraction]:
     requests = pod_requests(pod)
     return (requests.get("cpu", Fraction(0)), requests.get("memory", Fraction(0)))
+
+
+_PRICE_PERIOD: Final = 3600.0
+
+
+class ScaleUpStep(LoopStep):
+    """The step of the loop that adds nodes."""
+
+    def scale_up(self, snapshot: ClusterSnapshot) -> bool:
+        """Request nodes for pods that fit on no existing or upcoming node. Return whether any pod is unschedulable."""
+        pods = unschedulable_pods(snapshot.pods, self._clock.now(), self._times.new_pod_delay)
+        if not pods:
+            return False
+        unplaced = place_pods(pods, snapshot.schedulable_nodes())
+        if not unplaced:
+            return True  # All pods fit on existing or upcoming nodes.
+        candidates = self._expansion_options(snapshot, unplaced)
+        if not candidates:
+            for pod in unplaced:
+                self.add_journal_entry("NotTriggerScaleUp", objects.name(pod))
+            return True
+        self._cloud.gpu_types()
+        best = self._best_option(candidates)
+        if best is None:
+            return True
+        self._increase(snapshot, best.group, best.count)
+        for group_id in snapshot.group_states:
+            try:
+                self._cloud.target_size(group_id)
+            except CallError as error:
+                self.add_journal_entry("SizeUnknown", group_id, str(error))
+        return True
+
+    def _expansion_options(self, snapshot: ClusterSnapshot, pods: Sequence[JsonObject]) -> list[ExpansionOption]:
+        now = self._clock.monotonic()
+        candidates = []
+        for group_id in sorted(snapshot.group_states):
+            group_state = snapshot.group_states[group_id]
+            template = snapshot.templates.get(group_id)
+            if template is None or self._memory.is_backed_off(group_id, now) or not self._is_group_healthy(group_state):
+                continue
+            try:
+                target = self._cloud.target_size(group_id)
+                options = self._cloud.group_options(group_id)
+            except CallError as error:
+                self.add_journal_entry("GroupSkipped", group_id, str(error))
+                continue
+            headroom = group_state.group.max_size - target
+            candidate = estimate_nodes(group_id, template, pods, headroom) if headroom > 0 else None
+            if candidate is not None and options.zero_or_max:
+                candidate = ExpansionOption(group_id, headroom, candidate.pods, template)
+            if candidate is not None:
+                candidates.append(candidate)
+        return candidates
+
+    def _is_group_healthy(self, group_state: GroupState) -> bool:
+        request = self._memory.requests.get(group_state.id)
+        expected = group_state.target - (request.increase if request else 0) - len(group_state.deleted)
+        unready = expected - len(group_state.ready)
+        share = self._options.max_total_unready_percentage / 100
+        return unready <= self._options.ok_total_unready or unready <= max(expected, 0) * share
+
+    def _best_option(self, candidates: Sequence[ExpansionOption]) -> ExpansionOption | None:
+        if self._options.expander == "least-waste":
+            return min(candidates, key=wasted_fraction)
+        priced = []
+        start = self._clock.now().timestamp()
+        for candidate in candidates:
+            try:
+                nodes_price = self._cloud.node_price(candidate.template, start, _PRICE_PERIOD) * candidate.count
+                pods_price = sum(self._cloud.pod_price(start, _PRICE_PERIOD) for _ in candidate.pods)
+            except CallError as error:
+                self.add_journal_entry("NotPriced", candidate.group, str(error))
+                continue
+            priced.append((nodes_price / pods_price if pods_price else nodes_price, candidate.group, candidate))
+        return min(priced)[2] if priced else None
+
+    def _increase(self, snapshot: ClusterSnapshot, group: str, count: int) -> None:
+        try:
+            self._cloud.increase(group, count)
+        except CallError as error:
+            # The request is not tracked, even if the provider accepted it and only the response was lost.
+            self.add_journal_entry("FailedToScaleUp", group, str(error))
+            self.record_failure(snapshot, group, str(error))
+            return
+        self._memory.request(group, count, self._clock.monotonic())
+        self._memory.instances.pop(group, None)
+        self.add_journal_entry("ScaledUp", group, f"+{count}")
+
+    def enforce_min_size(self, snapshot: ClusterSnapshot) -> None:
+        """Scale up the groups that are below their minSize."""
+        for group_state in snapshot.group_states.values():
+            try:
+                missing = group_state.group.min_size - self._cloud.target_size(group_state.id)
+            except CallError:
+                continue
+            if missing > 0:
+                self._increase(snapshot, group_state.id, missing)

@@ -1,7 +1,7 @@
-"""Cluster API beside a sandbox: small definitions of its kinds, and controllers that behave like its own.
+"""A simulated Cluster API: reduced CRDs, and controllers that behave like the real ones.
 
-`ClusterApi` goes into `SimulatorOptions.companions`. Machines exist only as time; nodes and
-their pods are objects like any other.
+Add `ClusterApi` to `SimulatorOptions.companions` to enable it. The machines are simulated, but their nodes and pods are
+ordinary API objects. Start reading at `machines.py`.
 """
 
 from homelab_simulation.clusterapi.companion import ClusterApi

@@ -1,53 +1,52 @@
-"""Cluster API's Cluster controller, as far as it concerns Machines: a Cluster that is deleted takes them along.
+"""The part of Cluster API's Cluster controller that deletes the Machines of a deleted Cluster.
 
-It stays until none is left, one that was made meanwhile included: so whoever goes on making Machines keeps it for ever.
-Nothing is done for one that is paused.
+The Cluster remains until no Machine is left, including Machines that are created during the deletion. A client that
+keeps creating Machines therefore blocks the deletion forever. Paused Clusters are ignored.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_simulation.clusterapi.providers import release
-from kube_sandbox import objects, resources
-from kube_sandbox.client import unless_gone
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.objects import Key
+from homelab_simulation.clusterapi.providers import remove_finalizer
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
+from kube_sandbox.client import ignore_not_found
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
-    from homelab_simulation.clusterapi.kinds import Kinds
+    from homelab_simulation.clusterapi.kinds import ClusterApiKinds
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.framework.informer import InformerSet
 
 FINALIZER: Final = "cluster.cluster.x-k8s.io"
 
 
-def cluster_of(machine: JsonObject) -> Key:
-    """The Cluster that a Machine names."""
+def cluster_key(machine: JsonObject) -> ObjectKey:
+    """Return the key of the Cluster that a Machine belongs to."""
     return objects.namespace(machine), str(objects.spec(machine)["clusterName"])
 
 
-class ClusterController(Controller[Key]):
-    """Sees Clusters off."""
+class ClusterController(Controller[ObjectKey]):
+    """Manages the finalizer of Clusters, and deletes their Machines when they are deleted."""
 
     component = "cluster-controller"
 
-    def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: Kinds) -> None:
-        """See Controller."""
+    def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds) -> None:
         super().__init__(client, clock, informers)
         self._kinds = kinds
         self._machines = self.informer(kinds.machine)
-        self._machines.on_change(lambda old, new: self.queue.add(cluster_of(new or old or {})))
+        self._machines.on_change(lambda old, new: self.queue.add(cluster_key(new or old or {})))
         self.informer(kinds.cluster).on_change(
             lambda _, new: self.queue.add(objects.key(new)) if new is not None else None
         )
 
-    async def sync(self, key: Key) -> float | None:
-        """One step of its life."""
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Add the finalizer to a Cluster, or advance its deletion."""
         target = resources.path(self._kinds.cluster, *key)
-        cluster = await unless_gone(self.client.get(target))
+        cluster = await ignore_not_found(self.client.get(target))
         if cluster is None or objects.spec(cluster).get("paused"):
             return None
         finalizers = objects.finalizers(cluster)
@@ -59,10 +58,10 @@ class ClusterController(Controller[Key]):
                 }
                 await self.client.patch(target, {"metadata": metadata})
             return None
-        left = [machine for machine in self._machines.items() if cluster_of(machine) == key]
-        for machine in left:
+        remaining = [machine for machine in self._machines.items() if cluster_key(machine) == key]
+        for machine in remaining:
             if not objects.is_deleting(machine):
-                await unless_gone(self.client.delete(resources.path(self._kinds.machine, *objects.key(machine))))
-        if not left:
-            await release(self.client, target, FINALIZER)
+                await ignore_not_found(self.client.delete(resources.path(self._kinds.machine, *objects.key(machine))))
+        if not remaining:
+            await remove_finalizer(self.client, target, FINALIZER)
         return None

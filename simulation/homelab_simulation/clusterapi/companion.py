@@ -1,4 +1,4 @@
-"""Cluster API as a companion of a cluster."""
+"""Runs the simulated Cluster API as a companion of a sandbox cluster."""
 
 from __future__ import annotations
 
@@ -8,58 +8,58 @@ from typing import TYPE_CHECKING, Any, Final
 import structlog
 
 from homelab_simulation.clusterapi.clusters import ClusterController
-from homelab_simulation.clusterapi.kinds import VERSIONS, Kinds
+from homelab_simulation.clusterapi.kinds import VERSIONS, ClusterApiKinds
 from homelab_simulation.clusterapi.machines import MachineController
 from homelab_simulation.clusterapi.providers import BootstrapController, ChassisController
-from kube_sandbox import objects, resources
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.client import APPLY_PATCH
-from kube_sandbox.informer import InformerSet
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.framework.informer import InformerSet
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
     from kube_sandbox.client import ApiClient
-    from kube_sandbox.companions import Surroundings
+    from kube_sandbox.cluster.companions import CompanionContext
 
 log = structlog.get_logger(__name__)
 
 USER: Final = "system:serviceaccount:capi-system:capi-manager"
-"""Who writes what the Machine controller writes."""
-_LOOK_EVERY: Final = 0.05
+"""The user name of the Cluster and Machine controllers."""
+_POLL_INTERVAL: Final = 0.05
 
 
 class ClusterApi:
-    """Installs the kinds and runs their controllers; see Companion.
+    """A `Companion` that installs the Cluster API CRDs and runs their controllers.
 
     Attributes:
-        kinds: where they live.
+        kinds: The API resources of the selected version.
     """
 
     def __init__(self, version: str = "v1beta2") -> None:
-        """Declare it; everything begins with the cluster.
+        """Select the API version. Nothing runs until the cluster starts.
 
         Raises:
-            ValueError: another version than `kinds.VERSIONS`.
+            ValueError: The version is not supported.
         """
         if version not in VERSIONS:
             raise ValueError(f'Cluster API has no version "{version}" here: choose {" or ".join(VERSIONS)}')
-        self.kinds = Kinds(version)
+        self.kinds = ClusterApiKinds(version)
         self._tasks: list[asyncio.Task[None]] = []
-        self._chassis: ChassisController | None = None
+        self._chassis_controller: ChassisController | None = None
 
-    async def start(self, cluster: Surroundings) -> Mapping[str, str]:
-        """See Companion."""
+    async def start(self, cluster: CompanionContext) -> Mapping[str, str]:
+        """Install the CRDs and start the controllers."""
         client = cluster.client(USER)
-        await self._install(client)
+        await self._install_crds(client)
         informers = InformerSet(client, cluster.clock)
         shared = (cluster.clock, informers, self.kinds)
-        self._chassis = ChassisController(cluster.client, *shared, cluster.timings)
+        self._chassis_controller = ChassisController(cluster.client, *shared, cluster.timings)
         controllers: tuple[Any, ...] = (
             ClusterController(client, *shared),
             MachineController(client, *shared, cluster.timings.factor),
             BootstrapController(cluster.client("system:serviceaccount:capi-system:simulated-bootstrap"), *shared),
-            self._chassis,
+            self._chassis_controller,
         )
         for controller in controllers:
             self._spawn(controller.component, controller.run, cluster)
@@ -67,37 +67,37 @@ class ClusterApi:
         return {}
 
     async def close(self) -> None:
-        """See Companion."""
+        """Stop the controllers and the simulated machines."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self._tasks.clear()
-        if self._chassis is not None:
-            await self._chassis.close()
-            self._chassis = None
+        if self._chassis_controller is not None:
+            await self._chassis_controller.close()
+            self._chassis_controller = None
 
-    async def _install(self, client: ApiClient) -> None:
-        """Declare the kinds, and wait until they can be asked for."""
+    async def _install_crds(self, client: ApiClient) -> None:
+        """Apply the CRDs and wait until they are served."""
         for body in self.kinds.definitions():
             target = resources.path(resources.CRDS, name=objects.name(body))
             await client.patch(target, body, APPLY_PATCH, fieldManager="cluster-api", force=True)
         for resource in (self.kinds.cluster, self.kinds.machine, self.kinds.bootstrap, self.kinds.chassis):
-            await _served(client, resources.path(resource))
+            await _wait_until_served(client, resources.path(resource))
 
-    def _spawn(self, name: str, work: Callable[[], Coroutine[None, None, None]], cluster: Surroundings) -> None:
+    def _spawn(self, name: str, work: Callable[[], Coroutine[None, None, None]], cluster: CompanionContext) -> None:
         async def keep_running() -> None:
             while True:
                 try:
                     await work()
                 except Exception:
-                    log.exception("a part of Cluster API failed", part=name)
+                    log.exception("Cluster API component failed", component=name)
                 await cluster.clock.sleep(1.0)
 
         self._tasks.append(asyncio.get_running_loop().create_task(keep_running(), name=name))
 
 
-async def _served(client: ApiClient, path: str) -> None:
-    """Wait until a kind can be asked for."""
+async def _wait_until_served(client: ApiClient, path: str) -> None:
+    """Wait until the API server serves a collection."""
     while True:
         try:
             await client.list(path, limit=1)
@@ -106,5 +106,5 @@ async def _served(client: ApiClient, path: str) -> None:
                 raise
         else:
             return
-        # Real time: the API server needs it, and the cluster's clock may stand still.
-        await asyncio.sleep(_LOOK_EVERY)
+        # Sleep in real time, because the API server needs real time and the cluster's clock may be stopped.
+        await asyncio.sleep(_POLL_INTERVAL)

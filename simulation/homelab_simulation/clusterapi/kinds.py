@@ -1,6 +1,6 @@
-"""The kinds, in the two versions that are in use, as far as somebody who makes a Machine can tell them apart.
+"""Reduced Cluster API CRDs in v1beta1 and v1beta2, with the fields that matter to a client that creates Machines.
 
-A server has them in one version at a time: between the two a real one converts, which takes a webhook.
+A sandbox serves only one version at a time, because converting between them would need a webhook.
 """
 
 from __future__ import annotations
@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from kube_sandbox.types import ResourceInfo
+from kube_sandbox.apimachinery.types import ResourceInfo
 
 if TYPE_CHECKING:
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 VERSIONS: Final = ("v1beta1", "v1beta2")
-CORE: Final = "cluster.x-k8s.io"
-BOOTSTRAP: Final = "bootstrap.cluster.x-k8s.io"
-INFRASTRUCTURE: Final = "infrastructure.cluster.x-k8s.io"
+CORE_GROUP: Final = "cluster.x-k8s.io"
+BOOTSTRAP_GROUP: Final = "bootstrap.cluster.x-k8s.io"
+INFRASTRUCTURE_GROUP: Final = "infrastructure.cluster.x-k8s.io"
 
 _STRING: Final = {"type": "string"}
 _SECONDS: Final = {"type": "integer", "minimum": 0}
@@ -25,51 +25,54 @@ _TIME: Final = {"type": "string", "format": "date-time"}
 
 
 @dataclass(frozen=True, slots=True)
-class Kinds:
-    """Where the kinds of one version live."""
+class ClusterApiKinds:
+    """The Cluster API resources of one API version."""
 
     version: str
 
     @property
     def cluster(self) -> ResourceInfo:
-        """Cluster."""
-        return ResourceInfo(CORE, self.version, "Cluster", "clusters")
+        """The Cluster resource."""
+        return ResourceInfo(CORE_GROUP, self.version, "Cluster", "clusters")
 
     @property
     def machine(self) -> ResourceInfo:
-        """Machine."""
-        return ResourceInfo(CORE, self.version, "Machine", "machines")
+        """The Machine resource."""
+        return ResourceInfo(CORE_GROUP, self.version, "Machine", "machines")
 
     @property
     def bootstrap(self) -> ResourceInfo:
-        """What prepares a simulated machine."""
-        return ResourceInfo(BOOTSTRAP, self.version, "SimulatedBootstrap", "simulatedbootstraps")
+        """The bootstrap config resource of the simulated provider."""
+        return ResourceInfo(BOOTSTRAP_GROUP, self.version, "SimulatedBootstrap", "simulatedbootstraps")
 
     @property
     def chassis(self) -> ResourceInfo:
-        """A simulated machine. Its plural is its singular, as some real kinds' is."""
-        return ResourceInfo(INFRASTRUCTURE, self.version, "SimulatedChassis", "simulatedchassis")
+        """The infrastructure machine resource. Its plural equals its singular, as for some real providers."""
+        return ResourceInfo(INFRASTRUCTURE_GROUP, self.version, "SimulatedChassis", "simulatedchassis")
 
     @property
-    def old(self) -> bool:
-        """Whether it is the older version."""
+    def is_v1beta1(self) -> bool:
+        """Whether this is the older API version, v1beta1."""
         return self.version == "v1beta1"
 
     def definitions(self) -> list[JsonObject]:
-        """Their CustomResourceDefinitions."""
-        cluster = _object(paused=_BOOLEAN, controlPlaneRef=_reference(old=self.old))
+        """Return the CRDs of all four resources."""
+        cluster = _object(paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1))
         return [
-            _definition(self.cluster, cluster, _object(phase=_STRING)),
-            _definition(
+            _crd(self.cluster, cluster, _object(phase=_STRING)),
+            _crd(
                 self.machine,
-                _machine_spec(old=self.old),
-                _machine_status(old=self.old),
+                _machine_spec(v1beta1=self.is_v1beta1),
+                _machine_status(v1beta1=self.is_v1beta1),
                 Node=".status.nodeRef.name",
                 Phase=".status.phase",
             ),
-            _definition(self.bootstrap, _object(), _ready_status("dataSecretCreated", old=self.old)),
-            _definition(
-                self.chassis, _CHASSIS_SPEC, _ready_status("provisioned", old=self.old), ProviderID=".spec.providerID"
+            _crd(self.bootstrap, _object(), _ready_status("dataSecretCreated", v1beta1=self.is_v1beta1)),
+            _crd(
+                self.chassis,
+                _CHASSIS_SPEC,
+                _ready_status("provisioned", v1beta1=self.is_v1beta1),
+                ProviderID=".spec.providerID",
             ),
         ]
 
@@ -78,7 +81,7 @@ def _object(**properties: Any) -> JsonObject:
     return {"type": "object", "properties": properties}
 
 
-def _with_all(schema: JsonObject, *required: str) -> JsonObject:
+def _with_required(schema: JsonObject, *required: str) -> JsonObject:
     return {**schema, "required": list(required)}
 
 
@@ -90,37 +93,37 @@ _CHASSIS_SPEC: Final = _object(
 )
 
 
-def _reference(*, old: bool) -> JsonObject:
-    if old:
+def _reference(*, v1beta1: bool) -> JsonObject:
+    if v1beta1:
         return _object(apiVersion=_STRING, kind=_STRING, name=_STRING, namespace=_STRING, uid=_STRING)
-    return _with_all(_object(apiGroup=_STRING, kind=_STRING, name=_STRING), "apiGroup", "kind", "name")
+    return _with_required(_object(apiGroup=_STRING, kind=_STRING, name=_STRING), "apiGroup", "kind", "name")
 
 
-def _machine_spec(*, old: bool) -> JsonObject:
+def _machine_spec(*, v1beta1: bool) -> JsonObject:
     timeouts = ("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout")
     limits: JsonObject = (
         dict.fromkeys(timeouts, _STRING)
-        if old
+        if v1beta1
         else {"deletion": _object(**{f"{name}Seconds": _SECONDS for name in timeouts})}
     )
     spec = _object(
         clusterName={"type": "string", "minLength": 1, "maxLength": 63},
-        bootstrap=_object(configRef=_reference(old=old), dataSecretName=_STRING),
-        infrastructureRef=_reference(old=old),
+        bootstrap=_object(configRef=_reference(v1beta1=v1beta1), dataSecretName=_STRING),
+        infrastructureRef=_reference(v1beta1=v1beta1),
         providerID=_STRING,
         version=_STRING,
         **limits,
     )
-    return _with_all(spec, "clusterName", "bootstrap", "infrastructureRef")
+    return _with_required(spec, "clusterName", "bootstrap", "infrastructureRef")
 
 
-def _machine_status(*, old: bool) -> JsonObject:
+def _machine_status(*, v1beta1: bool) -> JsonObject:
     common = {
         "phase": _STRING,
         "deletion": _object(nodeDrainStartTime=_TIME, waitForNodeVolumeDetachStartTime=_TIME),
         "conditions": _conditions(),
     }
-    if old:
+    if v1beta1:
         node = _object(apiVersion=_STRING, kind=_STRING, name=_STRING, uid=_STRING)
         return _object(
             **common,
@@ -133,26 +136,26 @@ def _machine_status(*, old: bool) -> JsonObject:
     failure = _object(failureReason=_STRING, failureMessage=_STRING)
     return _object(
         **common,
-        nodeRef=_with_all(_object(name=_STRING), "name"),
+        nodeRef=_with_required(_object(name=_STRING), "name"),
         initialization=_object(infrastructureProvisioned=_BOOLEAN, bootstrapDataSecretCreated=_BOOLEAN),
         deprecated=_object(v1beta1=failure),
     )
 
 
-def _ready_status(initialized: str, *, old: bool) -> JsonObject:
+def _ready_status(initialized: str, *, v1beta1: bool) -> JsonObject:
     common = {"dataSecretName": _STRING, "failureReason": _STRING, "failureMessage": _STRING}
-    if old:
+    if v1beta1:
         return _object(**common, ready=_BOOLEAN)
     return _object(**common, initialization=_object(**{initialized: _BOOLEAN}))
 
 
 def _conditions() -> JsonObject:
     entry = _object(type=_STRING, status=_STRING, reason=_STRING, message=_STRING, lastTransitionTime=_TIME)
-    entry = _with_all(entry, "type", "status")
+    entry = _with_required(entry, "type", "status")
     return {"type": "array", "items": entry, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]}
 
 
-def _definition(resource: ResourceInfo, spec: JsonObject, status: JsonObject, **columns: str) -> JsonObject:
+def _crd(resource: ResourceInfo, spec: JsonObject, status: JsonObject, **columns: str) -> JsonObject:
     names = {
         "kind": resource.kind,
         "listKind": f"{resource.kind}List",
@@ -175,8 +178,8 @@ def _definition(resource: ResourceInfo, spec: JsonObject, status: JsonObject, **
         "kind": "CustomResourceDefinition",
         "metadata": {
             "name": f"{resource.plural}.{resource.group}",
-            # By such a label Cluster API finds the version of a kind that only its group is known of.
-            "labels": {f"{CORE}/{resource.version}": resource.version},
+            # Cluster API uses this contract label to find the version for a reference that names only a group.
+            "labels": {f"{CORE_GROUP}/{resource.version}": resource.version},
         },
         "spec": {"group": resource.group, "names": names, "scope": "Namespaced", "versions": [version]},
     }

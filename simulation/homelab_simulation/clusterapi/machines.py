@@ -1,13 +1,16 @@
-"""Cluster API's Machine controller, as far as somebody who makes and deletes Machines can tell.
+"""Cluster API's Machine controller, as seen by a client that creates and deletes Machines.
 
-Up: it takes bootstrap and infrastructure over as their owner, waits for both, then for the node that has the machine's
-provider id. Down: drain, volumes, infrastructure, bootstrap, node, each only when the one before is done; the Machine's
-own timeouts end the first two, and 0 or none is no limit.
+On creation, the Machine adopts its bootstrap and infrastructure objects and waits for both. It then waits for a node
+with its provider ID.
 
-Nothing is done for a Machine whose Cluster is not there or is paused, not even its deletion. Where the Cluster names no
-control plane, nodes are left alone at the end: neither drained nor deleted.
+On deletion, these steps run in order: drain the node, wait for volumes to detach, then delete the infrastructure
+object, the bootstrap object and the node. The Machine's timeouts limit the first two steps. A timeout that is 0 or
+unset means no limit.
 
-Left out: control planes that consist of Machines, hooks, conversion between versions, health checks.
+A Machine whose Cluster is missing or paused is not reconciled, even when it is being deleted. If the Cluster has no
+`controlPlaneRef`, the node is neither drained nor deleted.
+
+Not simulated: control planes made of Machines, lifecycle hooks, version conversion and health checks.
 """
 
 from __future__ import annotations
@@ -16,58 +19,58 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import parse_duration
-from homelab_simulation.clusterapi.clusters import cluster_of
-from homelab_simulation.clusterapi.drain import attached, drain
-from homelab_simulation.clusterapi.providers import owning_machine, release
-from kube_sandbox import objects, resources
-from kube_sandbox.client import unless_gone
-from kube_sandbox.controllers.controller import Controller
-from kube_sandbox.objects import Key
-from kube_sandbox.status import ApiStatusError
+from homelab_simulation.clusterapi.clusters import cluster_key
+from homelab_simulation.clusterapi.drain import drain, volume_attachments
+from homelab_simulation.clusterapi.providers import owning_machine, remove_finalizer
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.client import ignore_not_found
+from kube_sandbox.framework.controller import Controller
 
 if TYPE_CHECKING:
-    from homelab_simulation.clusterapi.kinds import Kinds
+    from homelab_simulation.clusterapi.kinds import ClusterApiKinds
+    from kube_sandbox.apimachinery.types import JsonObject, ResourceInfo
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.types import JsonObject, ResourceInfo
+    from kube_sandbox.framework.informer import InformerSet
 
 FINALIZER: Final = "machine.cluster.x-k8s.io"
 SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"
 SKIP_DETACH: Final = "machine.cluster.x-k8s.io/exclude-wait-for-node-volume-detach"
-_CLUSTER: Final = "cluster.x-k8s.io/cluster-name"
-_AGAIN: Final = 20.0
-"""Seconds between two tries of a drain, or two looks at volumes."""
+_CLUSTER_NAME_LABEL: Final = "cluster.x-k8s.io/cluster-name"
+_REQUEUE_SECONDS: Final = 20.0
+"""Seconds between retries of an unfinished step, such as a drain or a volume detach check."""
 
 
-class MachineController(Controller[Key]):
-    """Brings Machines up and down."""
+class MachineController(Controller[ObjectKey]):
+    """Provisions and deletes Machines."""
 
     component = "machine-controller"
 
     def __init__(
-        self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: Kinds, factor: float
+        self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds, factor: float
     ) -> None:
-        """See Controller; pauses are divided by the factor."""
+        """Create the controller. The retry interval is divided by `factor`."""
         super().__init__(client, clock, informers)
         self._kinds = kinds
-        self._again = _AGAIN / factor
+        self._requeue_seconds = _REQUEUE_SECONDS / factor
         self._machines = self.informer(kinds.machine)
         self._nodes = self.informer(resources.NODES)
         self.informer(kinds.cluster).on_change(lambda old, new: self._cluster_changed(new or old))
         self._machines.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
         for resource in (kinds.bootstrap, kinds.chassis):
-            self.informer(resource).on_change(self._part_changed)
+            self.informer(resource).on_change(self._provider_object_changed)
         self._nodes.on_change(lambda _, new: self._node_changed(new))
 
-    def _part_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
-        found = new or old or {}
-        # One that has no owner yet has its Machine's name, if it is to have one.
-        self.queue.add(owning_machine(found) or objects.key(found))
+    def _provider_object_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
+        obj = new or old or {}
+        # An object that is not adopted yet is assumed to have the same name as its Machine.
+        self.queue.add(owning_machine(obj) or objects.key(obj))
 
     def _cluster_changed(self, cluster: JsonObject | None) -> None:
         for machine in self._machines.items():
-            if cluster is not None and cluster_of(machine) == objects.key(cluster):
+            if cluster is not None and cluster_key(machine) == objects.key(cluster):
                 self.queue.add(objects.key(machine))
 
     def _node_changed(self, node: JsonObject | None) -> None:
@@ -76,24 +79,26 @@ class MachineController(Controller[Key]):
             if objects.spec(machine).get("providerID") == provider_id:
                 self.queue.add(objects.key(machine))
 
-    async def sync(self, key: Key) -> float | None:
-        """One step up or down."""
-        machine = await unless_gone(self.client.get(resources.path(self._kinds.machine, *key)))
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Advance the provisioning or deletion of one Machine."""
+        machine = await ignore_not_found(self.client.get(resources.path(self._kinds.machine, *key)))
         if machine is None:
             return None
-        cluster = await unless_gone(self.client.get(resources.path(self._kinds.cluster, *cluster_of(machine))))
+        cluster = await ignore_not_found(self.client.get(resources.path(self._kinds.cluster, *cluster_key(machine))))
         if cluster is None or objects.spec(cluster).get("paused"):
             return None
         if objects.is_deleting(machine):
-            managed = bool(objects.spec(cluster).get("controlPlaneRef"))
-            return await self._down(machine, managed=managed) if FINALIZER in objects.finalizers(machine) else None
-        return await self._up(machine)
+            has_control_plane = bool(objects.spec(cluster).get("controlPlaneRef"))
+            return (
+                await self._reconcile_delete(machine, has_control_plane=has_control_plane)
+                if FINALIZER in objects.finalizers(machine)
+                else None
+            )
+        return await self._reconcile_normal(machine)
 
-    # --- up -----------------------------------------------------------------------------------------------------
-
-    async def _up(self, machine: JsonObject) -> float | None:
+    async def _reconcile_normal(self, machine: JsonObject) -> float | None:
         spec = objects.spec(machine)
-        labels = {_CLUSTER: spec["clusterName"]}
+        labels = {_CLUSTER_NAME_LABEL: spec["clusterName"]}
         if FINALIZER not in objects.finalizers(machine) or not labels.items() <= objects.labels(machine).items():
             metadata = {
                 "finalizers": [*(entry for entry in objects.finalizers(machine) if entry != FINALIZER), FINALIZER],
@@ -101,42 +106,46 @@ class MachineController(Controller[Key]):
                 "resourceVersion": objects.metadata(machine)["resourceVersion"],
             }
             machine = await self._patch(machine, {"metadata": metadata})
-        bootstrap = await self._take(machine, self._kinds.bootstrap, spec["bootstrap"].get("configRef"))
-        chassis = await self._take(machine, self._kinds.chassis, spec["infrastructureRef"])
+        bootstrap = await self._adopt(machine, self._kinds.bootstrap, spec["bootstrap"].get("configRef"))
+        chassis = await self._adopt(machine, self._kinds.chassis, spec["infrastructureRef"])
         if bootstrap is None or chassis is None:
-            await self._report(machine, {"phase": "Pending"})
-            return self._again
-        wanted: JsonObject = {}
+            await self._patch_status(machine, {"phase": "Pending"})
+            return self._requeue_seconds
+        spec_patch: JsonObject = {}
         secret = objects.status(bootstrap).get("dataSecretName")
         if secret and spec["bootstrap"].get("dataSecretName") != secret:
-            wanted["bootstrap"] = {"dataSecretName": secret}
+            spec_patch["bootstrap"] = {"dataSecretName": secret}
         provider_id = objects.spec(chassis).get("providerID")
         if provider_id and spec.get("providerID") != provider_id:
-            wanted["providerID"] = provider_id
-        if wanted:
-            machine = await self._patch(machine, {"spec": wanted})
-        await self._report(machine, self._status(chassis, secret, provider_id))
+            spec_patch["providerID"] = provider_id
+        if spec_patch:
+            machine = await self._patch(machine, {"spec": spec_patch})
+        await self._patch_status(machine, self._status(chassis, secret, provider_id))
         return None
 
     def _status(self, chassis: JsonObject, secret: str | None, provider_id: str | None) -> JsonObject:
-        said = objects.status(chassis)
-        failure = {key: said[key] for key in ("failureReason", "failureMessage") if said.get(key)}
+        chassis_status = objects.status(chassis)
+        failure = {key: chassis_status[key] for key in ("failureReason", "failureMessage") if chassis_status.get(key)}
         if "failureMessage" in failure:
-            what = f'{chassis["apiVersion"]}, Kind={chassis["kind"]} with name "{objects.name(chassis)}"'
-            failure["failureMessage"] = f"Failure detected from referenced resource {what}: {said['failureMessage']}"
-        provisioned = bool(said.get("ready") or (said.get("initialization") or {}).get("provisioned"))
+            description = f'{chassis["apiVersion"]}, Kind={chassis["kind"]} with name "{objects.name(chassis)}"'
+            failure["failureMessage"] = (
+                f"Failure detected from referenced resource {description}: {chassis_status['failureMessage']}"
+            )
+        provisioned = bool(
+            chassis_status.get("ready") or (chassis_status.get("initialization") or {}).get("provisioned")
+        )
         nodes = self._nodes.where(
             lambda node: bool(provider_id) and objects.spec(node).get("providerID") == provider_id
         )
         node = nodes[0] if nodes else None
-        if failure and self._kinds.old:
-            phase = "Failed"  # A phase that newer versions no longer have.
+        if failure and self._kinds.is_v1beta1:
+            phase = "Failed"  # v1beta2 no longer uses this phase.
         elif node is not None:
             phase = "Running"
         else:
             phase = "Provisioned" if provisioned else "Provisioning" if secret else "Pending"
         status: JsonObject = {"phase": phase}
-        if self._kinds.old:
+        if self._kinds.is_v1beta1:
             status |= {"bootstrapReady": bool(secret), "infrastructureReady": provisioned, **failure}
         else:
             status["initialization"] = {
@@ -152,24 +161,24 @@ class MachineController(Controller[Key]):
         name = objects.name(node)
         return (
             {"apiVersion": "v1", "kind": "Node", "name": name, "uid": objects.uid(node)}
-            if self._kinds.old
+            if self._kinds.is_v1beta1
             else {"name": name}
         )
 
-    async def _take(
+    async def _adopt(
         self, machine: JsonObject, resource: ResourceInfo, reference: JsonObject | None
     ) -> JsonObject | None:
-        """The object that the reference names, owned by the Machine; None if it is not there, or somebody else's."""
+        """Adopt and return the referenced object. Return None if it is missing or has another controller."""
         if reference is None or reference.get("kind") != resource.kind:
             return None
         target = resources.path(resource, objects.namespace(machine), reference["name"])
-        found = await unless_gone(self.client.get(target))
-        if found is None:
+        obj = await ignore_not_found(self.client.get(target))
+        if obj is None:
             return None
-        owner = objects.controller_of(found)
+        owner = objects.controller_of(obj)
         if owner is not None:
-            return found if owner["uid"] == objects.uid(machine) else None
-        ours = {
+            return obj if owner["uid"] == objects.uid(machine) else None
+        owner_reference = {
             "apiVersion": self._kinds.machine.api_version,
             "kind": "Machine",
             "name": objects.name(machine),
@@ -178,84 +187,83 @@ class MachineController(Controller[Key]):
             "blockOwnerDeletion": True,
         }
         metadata = {
-            "ownerReferences": [*objects.owners(found), ours],
-            "resourceVersion": objects.metadata(found)["resourceVersion"],
+            "ownerReferences": [*objects.owners(obj), owner_reference],
+            "resourceVersion": objects.metadata(obj)["resourceVersion"],
         }
         return await self.client.patch(target, {"metadata": metadata})
 
-    # --- down ---------------------------------------------------------------------------------------------------
-
-    async def _down(self, machine: JsonObject, *, managed: bool) -> float | None:
-        node = (objects.status(machine).get("nodeRef") or {}).get("name") if managed else None
-        if node and await unless_gone(self.client.get(resources.path(resources.NODES, name=node))) is None:
+    async def _reconcile_delete(self, machine: JsonObject, *, has_control_plane: bool) -> float | None:
+        node = (objects.status(machine).get("nodeRef") or {}).get("name") if has_control_plane else None
+        if node and await ignore_not_found(self.client.get(resources.path(resources.NODES, name=node))) is None:
             node = None
-        waits = await self._emptied(machine, node) if node else None
-        if waits is not None:
-            await self._say(machine, waits)
-            return self._again
+        pending = await self._drain_and_detach(machine, node) if node else None
+        if pending is not None:
+            await self._set_deleting_condition(machine, pending)
+            return self._requeue_seconds
         spec = objects.spec(machine)
         references = (
             (self._kinds.chassis, spec["infrastructureRef"]),
             (self._kinds.bootstrap, spec["bootstrap"].get("configRef")),
         )
         for resource, reference in references:
-            if reference is not None and not await self._gone(machine, resource, reference):
-                await self._say(machine, f"{resource.kind} {reference['name']} is being deleted")
-                return self._again
+            if reference is not None and not await self._ensure_deleted(machine, resource, reference):
+                await self._set_deleting_condition(machine, f"{resource.kind} {reference['name']} is being deleted")
+                return self._requeue_seconds
         if node:
-            await unless_gone(self.client.delete(resources.path(resources.NODES, name=node)))
-        await release(self.client, resources.path(self._kinds.machine, *objects.key(machine)), FINALIZER)
+            await ignore_not_found(self.client.delete(resources.path(resources.NODES, name=node)))
+        await remove_finalizer(self.client, resources.path(self._kinds.machine, *objects.key(machine)), FINALIZER)
         return None
 
-    async def _emptied(self, machine: JsonObject, node: str) -> str | None:
-        """What is waited for on the node; None when it may go."""
-        marks = objects.annotations(machine)
-        if SKIP_DRAIN not in marks and not await self._over(machine, "nodeDrainTimeout", "nodeDrainStartTime"):
-            left = await drain(self.client, node)
-            if left:
-                return f"drain of node {node} is not completed: {', '.join(left)}"
-        wait = ("nodeVolumeDetachTimeout", "waitForNodeVolumeDetachStartTime")
-        if SKIP_DETACH not in marks and not await self._over(machine, *wait):
-            volumes = await attached(self.client, node)
+    async def _drain_and_detach(self, machine: JsonObject, node: str) -> str | None:
+        """Drain the node and check its volumes. Return a message about what is pending, or None when done."""
+        machine_annotations = objects.annotations(machine)
+        if SKIP_DRAIN not in machine_annotations and not await self._has_timed_out(
+            machine, "nodeDrainTimeout", "nodeDrainStartTime"
+        ):
+            remaining = await drain(self.client, node)
+            if remaining:
+                return f"drain of node {node} is not completed: {', '.join(remaining)}"
+        detach_fields = ("nodeVolumeDetachTimeout", "waitForNodeVolumeDetachStartTime")
+        if SKIP_DETACH not in machine_annotations and not await self._has_timed_out(machine, *detach_fields):
+            volumes = await volume_attachments(self.client, node)
             if volumes:
                 return f"volumes are attached to node {node}: {', '.join(volumes)}"
         return None
 
-    async def _over(self, machine: JsonObject, limit_name: str, start: str) -> bool:
-        """Whether that part of the deletion has used up its time; it begins with the first question."""
-        said = (objects.status(machine).get("deletion") or {}).get(start)
-        began = objects.parse_time(said)
-        if began is None:
-            await self._report(machine, {"deletion": {start: objects.stamp(self.clock.now())}})
+    async def _has_timed_out(self, machine: JsonObject, timeout_field: str, start_field: str) -> bool:
+        """Return whether a deletion step has timed out. The first call records the step's start time."""
+        timestamp = (objects.status(machine).get("deletion") or {}).get(start_field)
+        started_at = objects.parse_time(timestamp)
+        if started_at is None:
+            await self._patch_status(machine, {"deletion": {start_field: objects.format_time(self.clock.now())}})
             return False
-        limit = self._limit(machine, limit_name)
-        return bool(limit) and self.clock.now() >= began + limit
+        timeout = self._timeout(machine, timeout_field)
+        return bool(timeout) and self.clock.now() >= started_at + timeout
 
-    def _limit(self, machine: JsonObject, name: str) -> timedelta:
+    def _timeout(self, machine: JsonObject, name: str) -> timedelta:
         spec = objects.spec(machine)
-        if self._kinds.old:
+        if self._kinds.is_v1beta1:
             return parse_duration(spec.get(name) or "0s")
         return timedelta(seconds=(spec.get("deletion") or {}).get(f"{name}Seconds") or 0)
 
-    async def _gone(self, machine: JsonObject, resource: ResourceInfo, reference: JsonObject) -> bool:
+    async def _ensure_deleted(self, machine: JsonObject, resource: ResourceInfo, reference: JsonObject) -> bool:
+        """Delete the referenced object if the Machine owns it. Return True once there is nothing to wait for."""
         target = resources.path(resource, objects.namespace(machine), reference["name"])
-        found = await unless_gone(self.client.get(target))
-        if found is None or owning_machine(found) != objects.key(machine):
+        obj = await ignore_not_found(self.client.get(target))
+        if obj is None or owning_machine(obj) != objects.key(machine):
             return True
-        if not objects.is_deleting(found):
-            await unless_gone(self.client.delete(target, {"preconditions": {"uid": objects.uid(found)}}))
-        return await unless_gone(self.client.get(target)) is None
+        if not objects.is_deleting(obj):
+            await ignore_not_found(self.client.delete(target, {"preconditions": {"uid": objects.uid(obj)}}))
+        return await ignore_not_found(self.client.get(target)) is None
 
-    async def _say(self, machine: JsonObject, text: str) -> None:
+    async def _set_deleting_condition(self, machine: JsonObject, text: str) -> None:
         entry = {"type": "Deleting", "status": "True", "reason": "Deleting", "message": text}
-        await self._report(machine, {"phase": "Deleting", "conditions": [entry]})
-
-    # --- both ---------------------------------------------------------------------------------------------------
+        await self._patch_status(machine, {"phase": "Deleting", "conditions": [entry]})
 
     async def _patch(self, machine: JsonObject, body: JsonObject) -> JsonObject:
         return await self.client.patch(resources.path(self._kinds.machine, *objects.key(machine)), body)
 
-    async def _report(self, machine: JsonObject, status: JsonObject) -> None:
+    async def _patch_status(self, machine: JsonObject, status: JsonObject) -> None:
         target = resources.path(self._kinds.machine, *objects.key(machine), sub="status")
         try:
             await self.client.patch(target, {"status": status})

@@ -1,67 +1,72 @@
-"""A provider of simulated machines: what its two controllers do for the Machine that owns their objects."""
+"""The bootstrap and infrastructure controllers of a simulated Cluster API provider."""
 
 from __future__ import annotations
 
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from kube_sandbox import objects, resources
-from kube_sandbox.client import unless_gone
-from kube_sandbox.controllers.controller import Controller
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.objects import ObjectKey
+from kube_sandbox.client import ignore_not_found
+from kube_sandbox.framework.controller import Controller
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import NodeSpec
 from kube_sandbox.kubelet.runtime import SimulatedRuntime
-from kube_sandbox.objects import Key
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from homelab_simulation.clusterapi.kinds import Kinds
+    from homelab_simulation.clusterapi.kinds import ClusterApiKinds
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.client import ApiClient
     from kube_sandbox.clock import SandboxClock
-    from kube_sandbox.informer import InformerSet
-    from kube_sandbox.timings import Timings
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.cluster.timings import Timings
+    from kube_sandbox.framework.informer import InformerSet
 
 _FINALIZER: Final = "simulatedchassis.infrastructure.cluster.x-k8s.io"
 _BOOT_SECONDS: Final = 30
 _STOP_SECONDS: Final = 2
 
 
-def owning_machine(found: JsonObject) -> Key | None:
-    """The Machine that an object was given to."""
-    owner = objects.controller_of(found)
-    return (objects.namespace(found), str(owner["name"])) if owner and owner.get("kind") == "Machine" else None
+def owning_machine(obj: JsonObject) -> ObjectKey | None:
+    """Return the key of the Machine that controls an object, or None."""
+    owner = objects.controller_of(obj)
+    return (objects.namespace(obj), str(owner["name"])) if owner and owner.get("kind") == "Machine" else None
 
 
-class BootstrapController(Controller[Key]):
-    """Prepares a machine as soon as one owns the object."""
+class BootstrapController(Controller[ObjectKey]):
+    """Marks a SimulatedBootstrap as ready as soon as a Machine owns it."""
 
     component = "simulated-bootstrap-controller"
 
-    def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: Kinds) -> None:
-        """See Controller."""
+    def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds) -> None:
         super().__init__(client, clock, informers)
         self._kinds = kinds
         self._bootstraps = self.informer(kinds.bootstrap)
         self._bootstraps.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
-    async def sync(self, key: Key) -> float | None:
-        """Say that the data is there."""
-        found = self._bootstraps.get(key)
-        if found is None or owning_machine(found) is None or objects.status(found).get("dataSecretName"):
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Report in the status that the bootstrap data is available."""
+        bootstrap = self._bootstraps.get(key)
+        if bootstrap is None or owning_machine(bootstrap) is None or objects.status(bootstrap).get("dataSecretName"):
             return None
-        ready: JsonObject = {"ready": True} if self._kinds.old else {"initialization": {"dataSecretCreated": True}}
+        ready: JsonObject = (
+            {"ready": True} if self._kinds.is_v1beta1 else {"initialization": {"dataSecretCreated": True}}
+        )
         body = {"status": {"dataSecretName": key[1], **ready}}
         await self.client.patch(resources.path(self._kinds.bootstrap, *key, sub="status"), body)
         return None
 
 
-class ChassisController(Controller[Key]):
-    """Boots machines, whose kubelets register their nodes, and takes them out of the cluster again.
+class ChassisController(Controller[ObjectKey]):
+    """Boots a simulated machine with a kubelet for each SimulatedChassis, and stops it on deletion.
 
-    `spec.fault` of an object makes it behave otherwise: `Fails` says so and ends there, `Hangs` never boots, `NoNode`
-    boots without a kubelet, `NeverStops` keeps its finalizer until the fault is taken out.
+    `spec.fault` injects a failure:
+
+    * `Fails` reports a failure in the status and does not boot.
+    * `Hangs` never boots.
+    * `NoNode` boots without a kubelet.
+    * `NeverStops` keeps the finalizer until the fault is removed.
     """
 
     component = "simulated-chassis-controller"
@@ -71,48 +76,48 @@ class ChassisController(Controller[Key]):
         clients: Callable[[str], ApiClient],
         clock: SandboxClock,
         informers: InformerSet,
-        kinds: Kinds,
+        kinds: ClusterApiKinds,
         timings: Timings,
     ) -> None:
-        """See Controller; `clients` makes one for a user name, since each kubelet has its own."""
+        """Create the controller. `clients` returns a client for a user name, because each kubelet has its own."""
         super().__init__(clients(f"system:serviceaccount:capi-system:{self.component}"), clock, informers)
         self._clients = clients
         self._kinds = kinds
         self._timings = timings
-        self._systems: dict[str, asyncio.Task[None]] = {}
+        self._kubelet_tasks: dict[str, asyncio.Task[None]] = {}
         self._chassis = self.informer(kinds.chassis)
         self._machines = self.informer(kinds.machine)
-        self._chassis.on_change(self._changed)
+        self._chassis.on_change(self._chassis_changed)
         self._machines.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
-    def _changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
+    def _chassis_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         if new is not None:
             self.queue.add(objects.key(new))
         elif old is not None:
-            self._stop(objects.uid(old))
+            self._stop_kubelet(objects.uid(old))
 
-    async def sync(self, key: Key) -> float | None:
-        """Bring one machine nearer to what it should be."""
-        found = self._chassis.get(key)
-        if found is None:
+    async def sync(self, key: ObjectKey) -> float | None:
+        """Advance the boot or deletion of one machine."""
+        chassis = self._chassis.get(key)
+        if chassis is None:
             return None
-        if objects.is_deleting(found):
-            return await self._leave(found)
-        if _FINALIZER not in objects.finalizers(found):
+        if objects.is_deleting(chassis):
+            return await self._reconcile_delete(chassis)
+        if _FINALIZER not in objects.finalizers(chassis):
             metadata = {
-                "finalizers": [*objects.finalizers(found), _FINALIZER],
-                "resourceVersion": objects.metadata(found)["resourceVersion"],
+                "finalizers": [*objects.finalizers(chassis), _FINALIZER],
+                "resourceVersion": objects.metadata(chassis)["resourceVersion"],
             }
             self._chassis.observe(await self._patch(key, {"metadata": metadata}))
             return None
-        owner = owning_machine(found)
+        owner = owning_machine(chassis)
         machine = self._machines.get(owner) if owner is not None else None
         if machine is None or not (objects.spec(machine).get("bootstrap") or {}).get("dataSecretName"):
             return None
-        return await self._boot(found)
+        return await self._boot(chassis)
 
-    async def _boot(self, found: JsonObject) -> float | None:
-        key, spec = objects.key(found), objects.spec(found)
+    async def _boot(self, chassis: JsonObject) -> float | None:
+        key, spec = objects.key(chassis), objects.spec(chassis)
         match spec.get("fault"):
             case "Fails":
                 failure = {"failureReason": "CreateError", "failureMessage": "the chassis does not answer"}
@@ -120,34 +125,34 @@ class ChassisController(Controller[Key]):
                 return None
             case "Hangs":
                 return None
-        began = objects.parse_time(objects.metadata(found).get("creationTimestamp"))
-        booted = 0.0 if began is None else (self.clock.now() - began).total_seconds()
-        left = spec.get("bootSeconds", _BOOT_SECONDS) / self._timings.factor - booted
-        if left > 0:
-            return float(left)
-        # The same metal each time: a node object that an earlier life left behind is its own.
+        created_at = objects.parse_time(objects.metadata(chassis).get("creationTimestamp"))
+        elapsed = 0.0 if created_at is None else (self.clock.now() - created_at).total_seconds()
+        remaining = spec.get("bootSeconds", _BOOT_SECONDS) / self._timings.factor - elapsed
+        if remaining > 0:
+            return float(remaining)
+        # The provider ID is stable, so a recreated machine matches a Node left over from an earlier one.
         provider_id = f"simulated://{key[0]}/{key[1]}"
-        if spec.get("fault") != "NoNode" and objects.uid(found) not in self._systems:
+        if spec.get("fault") != "NoNode" and objects.uid(chassis) not in self._kubelet_tasks:
             kubelet = self._kubelet(NodeSpec(key[1], provider_id=provider_id))
             task = asyncio.get_running_loop().create_task(kubelet.run(), name=f"kubelet {key[1]}")
-            self._systems[objects.uid(found)] = task
+            self._kubelet_tasks[objects.uid(chassis)] = task
         if spec.get("providerID") != provider_id:
             await self._patch(key, {"spec": {"providerID": provider_id}})
-        ready: JsonObject = {"ready": True} if self._kinds.old else {"initialization": {"provisioned": True}}
+        ready: JsonObject = {"ready": True} if self._kinds.is_v1beta1 else {"initialization": {"provisioned": True}}
         await self._patch(key, {"status": ready}, sub="status")
         return None
 
-    async def _leave(self, found: JsonObject) -> float | None:
-        """Out of the cluster; whether the machine stays on is nobody's business here."""
-        if _FINALIZER not in objects.finalizers(found) or objects.spec(found).get("fault") == "NeverStops":
+    async def _reconcile_delete(self, chassis: JsonObject) -> float | None:
+        """Stop the kubelet after `stopSeconds` and remove the finalizer. Power state is not modeled here."""
+        if _FINALIZER not in objects.finalizers(chassis) or objects.spec(chassis).get("fault") == "NeverStops":
             return None
-        asked = objects.parse_time(objects.metadata(found)["deletionTimestamp"])
-        waited = 0.0 if asked is None else (self.clock.now() - asked).total_seconds()
-        left = objects.spec(found).get("stopSeconds", _STOP_SECONDS) / self._timings.factor - waited
-        if left > 0:
-            return float(left)
-        self._stop(objects.uid(found))
-        await release(self.client, resources.path(self._kinds.chassis, *objects.key(found)), _FINALIZER)
+        deleted_at = objects.parse_time(objects.metadata(chassis)["deletionTimestamp"])
+        waited = 0.0 if deleted_at is None else (self.clock.now() - deleted_at).total_seconds()
+        remaining = objects.spec(chassis).get("stopSeconds", _STOP_SECONDS) / self._timings.factor - waited
+        if remaining > 0:
+            return float(remaining)
+        self._stop_kubelet(objects.uid(chassis))
+        await remove_finalizer(self.client, resources.path(self._kinds.chassis, *objects.key(chassis)), _FINALIZER)
         return None
 
     def _kubelet(self, node: NodeSpec) -> Kubelet:
@@ -156,32 +161,32 @@ class ChassisController(Controller[Key]):
             client, self.clock, node, SimulatedRuntime(self.clock, 1.0 / self._timings.factor), self._timings.kubelet
         )
 
-    def _stop(self, uid: str) -> None:
-        task = self._systems.pop(uid, None)
+    def _stop_kubelet(self, uid: str) -> None:
+        task = self._kubelet_tasks.pop(uid, None)
         if task is not None:
             task.cancel()
 
-    async def _patch(self, key: Key, body: Any, sub: str | None = None) -> JsonObject:
+    async def _patch(self, key: ObjectKey, body: Any, sub: str | None = None) -> JsonObject:
         return await self.client.patch(resources.path(self._kinds.chassis, *key, sub=sub), body)
 
     async def close(self) -> None:
-        """Stop every machine."""
-        systems = list(self._systems.values())
-        for task in systems:
+        """Stop the kubelets of all machines."""
+        tasks = list(self._kubelet_tasks.values())
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(*systems, return_exceptions=True)
-        self._systems.clear()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        self._kubelet_tasks.clear()
 
 
-async def release(client: ApiClient, target: str, finalizer: str) -> None:
-    """Take one finalizer off an object that may have changed since it was seen.
+async def remove_finalizer(client: ApiClient, target: str, finalizer: str) -> None:
+    """Remove a finalizer from the latest version of an object.
 
     Raises:
-        ApiStatusError: 409 if it changes at this moment: try again.
+        ApiStatusError: With code 409 if the object changed concurrently. The caller should retry.
     """
-    live = await unless_gone(client.get(target))
+    live = await ignore_not_found(client.get(target))
     if live is None or finalizer not in objects.finalizers(live):
         return
-    left = [entry for entry in objects.finalizers(live) if entry != finalizer]
+    remaining = [entry for entry in objects.finalizers(live) if entry != finalizer]
     version = objects.metadata(live)["resourceVersion"]
-    await unless_gone(client.patch(target, {"metadata": {"finalizers": left, "resourceVersion": version}}))
+    await ignore_not_found(client.patch(target, {"metadata": {"finalizers": remaining, "resourceVersion": version}}))

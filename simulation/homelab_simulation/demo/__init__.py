@@ -1,1 +1,4 @@
-"""`homelab-autoscaler demo`: a scripted day of a small pool, on this machine alone."""
+"""Implements `homelab-autoscaler demo`, which runs scripted scenarios with simulated machines on your computer.
+
+Start reading at `runner.py`. The scenarios are in `scenarios/`.
+"""

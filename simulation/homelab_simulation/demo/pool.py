@@ -1,4 +1,4 @@
-"""The objects of the demo's day: a pool, its slots, and pods that need machines."""
+"""Manifests for the autoscaling scenario: a pool, its slots, and pods that each need a machine."""
 
 from __future__ import annotations
 
@@ -13,52 +13,52 @@ if TYPE_CHECKING:
 
 NAMESPACE: Final = "default"
 GROUP: Final = "rack"
-API: Final = f"{names.GROUP}/v2alpha1"
-CREDENTIALS: Final = "bmc"
-MACHINE: Final = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+API_VERSION: Final = f"{names.GROUP}/v2alpha1"
+CREDENTIALS_SECRET: Final = "bmc"  # noqa: S105 - a name, not a credential
+MACHINE_CAPACITY: Final = {"cpu": "4", "memory": "8Gi", "pods": "110"}
 WATTS: Final = {"idle": 95, "max": 240, "standby": 6}
 TARIFF: Final = {"pricePerKWh": "0.32", "currency": "EUR"}
 _POD_CPU: Final = "3"
-"""More than half a machine: each pod needs one of its own."""
+"""More than half of a machine's CPU, so that each pod needs its own machine."""
 
 
 def slot_name(number: int) -> str:
-    """`rack-1` is the first."""
+    """Return the name of a slot. Numbering starts at `rack-1`."""
     return f"{GROUP}-{number}"
 
 
 def machines(names: Iterable[str]) -> list[JsonObject]:
-    """The simulated metal: small computers that are off and boot in well under a minute."""
+    """Return definitions of small simulated machines that start powered off and boot in 40 seconds."""
     behaviour = {"boot_seconds": 40.0, "stop_seconds": 5.0}
-    return [{"name": name, "capacity": MACHINE, "behaviour": behaviour} for name in names]
+    return [{"name": name, "capacity": MACHINE_CAPACITY, "behaviour": behaviour} for name in names]
 
 
 def group(machines: int, time_factor: float) -> JsonObject:
-    """The pool.
+    """Return the pool's Group.
 
-    It sets none of the autoscaler's scaling options: an autoscaler from 1.35 on that is told options forgets how long a
-    node may take to start, and asks for one machine too many when it looks while a node is registered but not ready.
+    It sets no autoscaler options on purpose. From 1.35 on, Cluster Autoscaler uses a node startup time of zero for a
+    group with options. It then requests an extra machine if it sees a node that is registered but not yet ready.
     """
     return {
-        "apiVersion": API,
+        "apiVersion": API_VERSION,
         "kind": "Group",
         "metadata": {"name": GROUP, "namespace": NAMESPACE},
         "spec": {
             "minSize": 0,
             "maxSize": machines,
             "nodeReadinessTaints": [],
-            "template": {"capacity": MACHINE, "labels": {"kubernetes.io/os": "linux"}},
-            "drain": {"timeout": seconds(300 / time_factor), "force": True},
+            "template": {"capacity": MACHINE_CAPACITY, "labels": {"kubernetes.io/os": "linux"}},
+            "drain": {"timeout": format_duration(300 / time_factor), "force": True},
             "energy": TARIFF,
         },
     }
 
 
 def slot(number: int, bmc: str) -> JsonObject:
-    """A slot whose Jobs really run: each is a process on this machine that talks Redfish with the simulated BMC."""
+    """Return a slot whose power Jobs run as local processes and call the simulated BMC over Redfish."""
     name = slot_name(number)
     return {
-        "apiVersion": API,
+        "apiVersion": API_VERSION,
         "kind": "Node",
         "metadata": {"name": name, "namespace": NAMESPACE, "labels": {names.LABEL_GROUP: GROUP}},
         "spec": {
@@ -71,22 +71,22 @@ def slot(number: int, bmc: str) -> JsonObject:
 
 
 def power(machine: str, bmc: str) -> JsonObject:
-    """How a simulated machine is switched: as a server in a rack would be."""
-    return {"redfish": {"address": bmc, "system": machine, "secretName": CREDENTIALS}}
+    """Return the `spec.power` that controls a simulated machine over Redfish."""
+    return {"redfish": {"address": bmc, "system": machine, "secretName": CREDENTIALS_SECRET}}
 
 
 def credentials() -> JsonObject:
-    """User and password of the BMC."""
+    """Return the Secret with the BMC's username and password."""
     return {
         "apiVersion": "v1",
         "kind": "Secret",
-        "metadata": {"name": CREDENTIALS, "namespace": NAMESPACE},
+        "metadata": {"name": CREDENTIALS_SECRET, "namespace": NAMESPACE},
         "stringData": {"username": "demo", "password": "demo"},
     }
 
 
 def pod(number: int) -> JsonObject:
-    """A pod that fits on a machine of the pool and nowhere else."""
+    """Return a pod that fits only on a machine of the pool."""
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -106,6 +106,6 @@ def pod(number: int) -> JsonObject:
     }
 
 
-def seconds(value: float) -> str:
-    """A duration as the API writes it; the API knows milliseconds."""
+def format_duration(value: float) -> str:
+    """Format seconds as an API duration in whole milliseconds, at least `1ms`."""
     return f"{max(1, round(value * 1000))}ms"

@@ -1,4 +1,4 @@
-"""The demo's child processes: started with a log file each, watched, and ended together whatever happens."""
+"""Starts, monitors and stops the demo's child processes. Each process has its own log file."""
 
 from __future__ import annotations
 
@@ -11,29 +11,29 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Self
 
-from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.cli.errors import CommandError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-_GRACE: Final = 10.0
-"""Seconds between asking a process to stop and killing it."""
-_TAIL: Final = 15
-"""Lines of a log that are shown when its process died."""
+_STOP_GRACE_SECONDS: Final = 10.0
+"""Seconds between SIGTERM and SIGKILL."""
+_TAIL_LINES: Final = 15
+"""The number of log lines to show when a process exits unexpectedly."""
 
 
 @dataclass(frozen=True, slots=True)
-class Child:
-    """A running process.
+class ChildProcess:
+    """A child process.
 
     Attributes:
-        name: for people.
-        process: its handle; it leads a process group of its own.
-        log: where its stdout and stderr go.
-        started_at: wall-clock seconds just before it was started.
-        command: how it was started.
-        revive: start it again when it ends.
+        name: The name shown in messages.
+        process: The process, which leads its own process group.
+        log: The file that receives its stdout and stderr.
+        started_at: The Unix time just before the process was started.
+        command: The command line.
+        revive: Whether to restart the process when it exits.
     """
 
     name: str
@@ -45,30 +45,26 @@ class Child:
 
     @property
     def pid(self) -> int:
-        """Its process id."""
+        """The process ID."""
         return self.process.pid
 
     def tail(self) -> str:
-        """The last lines of its log."""
+        """Return the last lines of the log."""
         lines = self.log.read_text(encoding="utf-8", errors="replace").splitlines()
-        return "\n".join(lines[-_TAIL:])
+        return "\n".join(lines[-_TAIL_LINES:])
 
 
-class Children:
-    """Processes that live as long as the demo. Use as a context manager.
+class ChildProcesses:
+    """A context manager for the processes that run as long as the demo.
 
-    Guarantee: on leaving the context every one of them has ended, unless `keep` was called. Non-guarantee: if this
-    process is killed outright (SIGKILL), they go on.
+    Leaving the context stops them all, unless `keep` was called. They keep running if this process is killed with
+    SIGKILL.
     """
 
     def __init__(self, directory: Path) -> None:
-        """Nothing runs yet.
-
-        Args:
-            directory: for their logs; must exist.
-        """
+        """Create an empty set of processes. `directory` receives their logs and must exist."""
         self._directory = directory
-        self._children: list[Child] = []
+        self._children: list[ChildProcess] = []
         self._kept = False
 
     def __enter__(self) -> Self:
@@ -80,41 +76,41 @@ class Children:
 
     def start(
         self, name: str, arguments: Sequence[str], module: str = "homelab_autoscaler.cli", *, revive: bool = False
-    ) -> Child:
-        """Start a module of ours with this Python.
+    ) -> ChildProcess:
+        """Start a Python module with the current interpreter.
 
         Args:
-            name: for people, and of the log file.
-            arguments: after the program's name.
-            module: what to run; `homelab-autoscaler` if not given.
-            revive: when it ends, `check` starts it again instead of complaining.
+            name: The name for messages and for the log file.
+            arguments: The command-line arguments.
+            module: The module to run. Defaults to the `homelab-autoscaler` CLI.
+            revive: Make `check` restart the process when it exits, instead of raising an error.
         """
         return self.run(name, (sys.executable, "-m", module, *arguments), revive=revive)
 
-    def run(self, name: str, command: Sequence[str], *, revive: bool = False) -> Child:
-        """Start any program; see `start`."""
+    def run(self, name: str, command: Sequence[str], *, revive: bool = False) -> ChildProcess:
+        """Start any command. `name` and `revive` work as in `start`."""
         child = self._launch(name, tuple(command), revive=revive)
         self._children.append(child)
         return child
 
-    def _launch(self, name: str, command: tuple[str, ...], *, revive: bool) -> Child:
+    def _launch(self, name: str, command: tuple[str, ...], *, revive: bool) -> ChildProcess:
         log = self._directory / f"{name.replace(' ', '-')}.log"
         started_at = time.time()
         with log.open("ab") as output:
-            process = subprocess.Popen(  # noqa: S603 - the demo's own programs
+            process = subprocess.Popen(  # noqa: S603 - runs only the demo's own programs
                 command,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,  # Ctrl-C is ours to hand on: in order, and with patience
+                start_new_session=True,  # Keeps Ctrl-C from the children, so that `stop` ends them in order.
             )
-        return Child(name, process, log, started_at, command, revive)
+        return ChildProcess(name, process, log, started_at, command, revive)
 
-    def named(self, name: str) -> Child:
-        """The present process of that name.
+    def named(self, name: str) -> ChildProcess:
+        """Return the current process with this name.
 
         Raises:
-            KeyError: none was started.
+            KeyError: No such process was started.
         """
         for child in self._children:
             if child.name == name:
@@ -122,16 +118,16 @@ class Children:
         raise KeyError(name)
 
     def stop_named(self, name: str) -> None:
-        """End the process of that name, if one runs."""
+        """Stop the process with this name, if there is one."""
         for child in [child for child in self._children if child.name == name]:
-            stop_group(child.process, _GRACE)
+            stop_process_group(child.process, _STOP_GRACE_SECONDS)
             self._children.remove(child)
 
     def check(self) -> None:
-        """Make sure that all of them still run; start those again that are to be revived.
+        """Check that all processes are running, and restart those that were started with `revive`.
 
         Raises:
-            CommandError: one has ended; the text has the end of its log.
+            CommandError: Another process has exited. The message includes the end of its log.
         """
         for index, child in enumerate(self._children):
             code = child.process.poll()
@@ -141,20 +137,20 @@ class Children:
                 raise CommandError(f"{child.name} ended with exit code {code}; its last words:\n{child.tail()}")
             self._children[index] = self._launch(child.name, child.command, revive=True)
 
-    def keep(self) -> list[Child]:
-        """Leave them running when the context ends."""
+    def keep(self) -> list[ChildProcess]:
+        """Leave the processes running when the context exits, and return them."""
         self._kept = True
         return list(self._children)
 
     def stop(self) -> None:
-        """End them, last started first, each with everything that it started itself."""
+        """Stop all processes and their process groups, in reverse start order."""
         for child in reversed(self._children):
-            stop_group(child.process, _GRACE)
+            stop_process_group(child.process, _STOP_GRACE_SECONDS)
         self._children.clear()
 
 
-def stop_group(process: subprocess.Popen[bytes], grace: float) -> None:
-    """Ask a process to stop; kill its whole group when it has not after `grace` seconds, or left something behind."""
+def stop_process_group(process: subprocess.Popen[bytes], grace: float) -> None:
+    """Send SIGTERM to a process, wait up to `grace` seconds, then kill whatever remains of its process group."""
     if process.poll() is None:
         process.send_signal(signal.SIGTERM)
         with contextlib.suppress(subprocess.TimeoutExpired):

@@ -1,4 +1,4 @@
-"""What the demo shows while it runs: a live table on a terminal, one line per change everywhere else."""
+"""The demo's progress output: a live table on a terminal, or one line per change otherwise."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from rich.live import Live
 from rich.padding import Padding
 from rich.text import Text
 
-from homelab_autoscaler.cli.table import pool_table
-from homelab_autoscaler.facts.why import slot_views
+from homelab_autoscaler.cli.output.status_table import pool_table
+from homelab_autoscaler.views.slot_summary import summarize_slots
 
 if TYPE_CHECKING:
     from types import TracebackType
 
     from rich.console import Console, RenderableType
 
-    from homelab_autoscaler.facts.snapshot import Snapshot
-    from homelab_autoscaler.facts.why import SlotView
+    from homelab_autoscaler.views.slot_summary import SlotSummary
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
 
-_FEED = 14
-"""Lines of the story that stay on the live screen."""
+_MAX_MESSAGES = 14
+"""The number of recent messages that stay on the live screen."""
 
 
 class Screen(Protocol):
-    """Where the demo tells its story. A context manager."""
+    """A context manager that displays the demo's progress."""
 
     def __enter__(self) -> Self: ...
 
@@ -35,50 +35,47 @@ class Screen(Protocol):
     ) -> None: ...
 
     def step(self, text: str) -> None:
-        """A new chapter."""
+        """Display the heading of a new step."""
         ...
 
-    def say(self, text: str) -> None:
-        """Something that a person should know or may use."""
+    def info(self, text: str) -> None:
+        """Display an informational message."""
         ...
 
-    def show(self, snapshot: Snapshot) -> None:
-        """The pool as it is now."""
+    def show(self, snapshot: PoolSnapshot) -> None:
+        """Display the current state of the pool."""
         ...
 
 
-class Changes:
-    """Turns snapshots into sentences: one for each slot whose phase, power or claim changed."""
+class SlotChangeTracker:
+    """Compares successive snapshots and describes each slot whose phase or power state changed."""
 
     def __init__(self) -> None:
-        self._last: dict[str, SlotView] = {}
+        self._last: dict[str, SlotSummary] = {}
 
-    def update(self, snapshot: Snapshot) -> list[str]:
-        """What is new since the last call."""
+    def update(self, snapshot: PoolSnapshot) -> list[str]:
+        """Return one line for each slot that changed since the previous call."""
         lines = []
-        for view in slot_views(snapshot):
+        for view in summarize_slots(snapshot):
             before = self._last.get(view.slot)
             self._last[view.slot] = view
             if before is None or (before.phase, before.power) != (view.phase, view.power):
-                was = f"{before.phase or '-'}/{before.power or '-'} -> " if before else ""
+                previous_state = f"{before.phase or '-'}/{before.power or '-'} -> " if before else ""
                 claim = f"  {view.claim}" if view.claim else ""
-                lines.append(f"{view.slot}: {was}{view.phase or '-'}/{view.power or '-'}{claim}  ({view.why})")
+                lines.append(
+                    f"{view.slot}: {previous_state}{view.phase or '-'}/{view.power or '-'}{claim}  ({view.reason})"
+                )
         return lines
 
 
 class PlainScreen:
-    """One line per event, with the seconds since the start: for logs, pipes and tests."""
+    """Prints one line per event with the elapsed seconds, for logs, pipes and tests."""
 
     def __init__(self, console: Console, started: float) -> None:
-        """Write to a console.
-
-        Args:
-            console: the place.
-            started: `time.monotonic()` at the beginning.
-        """
+        """Create the screen. `started` is the `time.monotonic()` value at the start of the demo."""
         self._console = console
         self._started = started
-        self._changes = Changes()
+        self._changes = SlotChangeTracker()
 
     def __enter__(self) -> Self:
         return self
@@ -87,38 +84,38 @@ class PlainScreen:
         pass
 
     def step(self, text: str) -> None:
-        """A new chapter."""
-        self._line(f"== {text}")
+        """Print the heading of a new step."""
+        self._print_line(f"== {text}")
 
-    def say(self, text: str) -> None:
-        """Something that a person should know or may use."""
-        self._line(f"   {text}")
+    def info(self, text: str) -> None:
+        """Print an informational message."""
+        self._print_line(f"   {text}")
 
-    def show(self, snapshot: Snapshot) -> None:
-        """Lines for what changed."""
+    def show(self, snapshot: PoolSnapshot) -> None:
+        """Print a line for each slot that changed."""
         for line in self._changes.update(snapshot):
-            self._line(f"   {line}")
+            self._print_line(f"   {line}")
 
-    def _line(self, text: str) -> None:
+    def _print_line(self, text: str) -> None:
         elapsed = time.monotonic() - self._started
         self._console.print(f"{elapsed:6.1f}s {text}", markup=False, highlight=False, soft_wrap=True)
 
 
 class LiveScreen:
-    """A table that stays in place, with the story above it."""
+    """Shows recent messages above a table of the pool that updates in place."""
 
     def __init__(self, console: Console, started: float, title: str) -> None:
-        """Draw on a console.
+        """Create the screen.
 
         Args:
-            console: a terminal.
-            started: `time.monotonic()` at the beginning.
-            title: heading, with the time factor.
+            console: A console attached to a terminal.
+            started: The `time.monotonic()` value at the start of the demo.
+            title: The heading at the top of the screen.
         """
         self._started = started
         self._title = title
-        self._story: list[str] = []
-        self._snapshot: Snapshot | None = None
+        self._messages: list[str] = []
+        self._snapshot: PoolSnapshot | None = None
         self._live = Live(console=console, refresh_per_second=8, get_renderable=self._render)
 
     def __enter__(self) -> Self:
@@ -131,27 +128,27 @@ class LiveScreen:
         self._live.__exit__(kind, error, trace)
 
     def step(self, text: str) -> None:
-        """A new chapter."""
-        self._add(f"[bold]{text}[/bold]")
+        """Add the heading of a new step to the messages."""
+        self._add_message(f"[bold]{text}[/bold]")
 
-    def say(self, text: str) -> None:
-        """Something that a person should know or may use."""
-        self._add(f"[dim]{text}[/dim]")
+    def info(self, text: str) -> None:
+        """Add an informational message."""
+        self._add_message(f"[dim]{text}[/dim]")
 
-    def show(self, snapshot: Snapshot) -> None:
-        """The table with these objects."""
+    def show(self, snapshot: PoolSnapshot) -> None:
+        """Update the table from a snapshot."""
         self._snapshot = snapshot
 
-    def _add(self, line: str) -> None:
+    def _add_message(self, line: str) -> None:
         elapsed = time.monotonic() - self._started
-        self._story = [*self._story, f"[cyan]{elapsed:5.1f}s[/cyan]  {line}"][-_FEED:]
+        self._messages = [*self._messages, f"[cyan]{elapsed:5.1f}s[/cyan]  {line}"][-_MAX_MESSAGES:]
 
     def _render(self) -> RenderableType:
 
-        story = Text("\n").join(Text.from_markup(line) for line in self._story)
+        messages = Text("\n").join(Text.from_markup(line) for line in self._messages)
         parts: list[RenderableType] = [
             Text.from_markup(f"[bold cyan]{self._title}[/bold cyan]"),
-            Padding(story, (1, 0)),
+            Padding(messages, (1, 0)),
         ]
         if self._snapshot is not None and self._snapshot.slots:
             parts.append(pool_table(self._snapshot))

@@ -1,4 +1,4 @@
-"""What happened, in numbers: a timeline per machine, the writes of the manager, every power command."""
+"""The summary at the end of the demo: a timeline per machine, power commands, energy use and the manager's writes."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from rich.console import Group
 from rich.table import Table
 from rich.text import Text
 
-from homelab_autoscaler.cli.table import PHASE_STYLES
-from homelab_autoscaler.facts.energy import Period, of_slot, together
+from homelab_autoscaler.cli.output.status_table import PHASE_STYLES
+from homelab_autoscaler.views.energy import EnergyPeriod, slot_energy, sum_energy
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -25,19 +25,19 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.facts.snapshot import Snapshot
-    from homelab_simulation.demo.script import Outcome, Place
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+    from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioResult
 
-_WIDTH: Final = 46
-"""Characters of a timeline's band."""
-_BLOCKS: Final = {"off": "·", "pending": "░", "booting": "▒", "ready": "█", "draining": "▓", "reclaimed": "▚"}
-UNCOUNTED: Final = ("leases", "events")
-"""Renewals and Events are not part of the budget of writes."""
+_BAR_WIDTH: Final = 46
+"""The width of a timeline bar, in characters."""
+_PHASE_CHARACTERS: Final = {"off": "·", "pending": "░", "booting": "▒", "ready": "█", "draining": "▓", "reclaimed": "▚"}
+UNCOUNTED_RESOURCES: Final = ("leases", "events")
+"""Lease renewals and Events are excluded from the count of writes."""
 
 
 @dataclass(frozen=True, slots=True)
-class Span:
-    """A slot's phase over a time."""
+class PhaseSpan:
+    """A period that a slot spent in one phase."""
 
     phase: str
     start: datetime
@@ -45,12 +45,12 @@ class Span:
 
     @property
     def seconds(self) -> float:
-        """Its length."""
+        """The length of the period."""
         return (self.end - self.start).total_seconds()
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class PowerCommand:
     """A power command that a machine received."""
 
     time: datetime
@@ -60,32 +60,35 @@ class Command:
     result: str
 
 
-def spans(slot: Node, end: datetime) -> list[Span]:
-    """The slot's reported phases in order, the last one until `end`."""
-    rows = slot.status.recent_transitions
-    ends = [*(row.at for row in rows[1:]), end][: len(rows)]
-    return [Span(row.to, row.at, max(row.at, until)) for row, until in zip(rows, ends, strict=True)]
+def phase_spans(slot: Node, end: datetime) -> list[PhaseSpan]:
+    """Return the slot's reported phases in order. The last one lasts until `end`."""
+    transitions = slot.status.recent_transitions
+    ends = [*(transition.at for transition in transitions[1:]), end][: len(transitions)]
+    return [
+        PhaseSpan(transition.to, transition.at, max(transition.at, until))
+        for transition, until in zip(transitions, ends, strict=True)
+    ]
 
 
-def band(parts: Sequence[Span], start: datetime, end: datetime, width: int = _WIDTH) -> Text:
-    """The spans to scale, one character per slice of time; a short phase still gets one."""
+def timeline_bar(periods: Sequence[PhaseSpan], start: datetime, end: datetime, width: int = _BAR_WIDTH) -> Text:
+    """Draw the phases to scale as a bar. Every phase gets at least one character."""
     total = max((end - start).total_seconds(), 1e-9)
     cells = ["off"] * width
-    for part in parts:
-        first = int((part.start - start).total_seconds() / total * width)
-        last = int((part.end - start).total_seconds() / total * width)
+    for period in periods:
+        first = int((period.start - start).total_seconds() / total * width)
+        last = int((period.end - start).total_seconds() / total * width)
         for index in range(max(0, min(first, width - 1)), max(0, min(max(first + 1, last), width))):
-            cells[index] = part.phase
+            cells[index] = period.phase
     text = Text()
     for phase in cells:
-        text.append(_BLOCKS.get(phase, "?"), style=PHASE_STYLES.get(phase, ""))
+        text.append(_PHASE_CHARACTERS.get(phase, "?"), style=PHASE_STYLES.get(phase, ""))
     return text
 
 
-def commands(lines: str) -> list[Command]:
-    """The power ledger, from JSON lines."""
+def parse_ledger(lines: str) -> list[PowerCommand]:
+    """Parse the power ledger from JSON lines."""
     return [
-        Command(
+        PowerCommand(
             datetime.fromisoformat(entry["time"]), entry["machine"], entry["command"], entry["sender"], entry["result"]
         )
         for entry in map(json.loads, filter(None, lines.splitlines()))
@@ -93,48 +96,50 @@ def commands(lines: str) -> list[Command]:
 
 
 def manager_writes(writes: Iterable[dict[str, Any]]) -> Counter[str]:
-    """Committed writes of the manager by resource, without Lease renewals and Events."""
+    """Count the manager's committed writes by resource, excluding Lease renewals and Events."""
     return Counter(
         f"{write['resource']}{'.' + write['group'] if write['group'] else ''}"
         for write in writes
-        if write["agent"] == "homelab-autoscaler" and write["resource"] not in UNCOUNTED
+        if write["agent"] == "homelab-autoscaler" and write["resource"] not in UNCOUNTED_RESOURCES
     )
 
 
 def fetch(url: str) -> str:
-    """A page of the control plane, as text."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # loopback never goes through a proxy
-    with opener.open(url, timeout=10) as answer:
-        text: str = answer.read().decode()
+    """Return the body of a local URL as text."""
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # Never use a proxy for loopback.
+    with opener.open(url, timeout=10) as response:
+        text: str = response.read().decode()
         return text
 
 
-def report(outcome: Outcome, time_factor: float) -> RenderableType:
-    """The summary, for a terminal of any kind."""
-    writes = manager_writes(map(json.loads, Path(outcome.place.writes).read_text(encoding="utf-8").splitlines()))
+def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> RenderableType:
+    """Return the summary of the autoscaling scenario."""
+    writes = manager_writes(map(json.loads, Path(outcome.endpoints.writes).read_text(encoding="utf-8").splitlines()))
     return Group(
         Text.assemble(
             ("Timeline per machine", "bold"),
             (f"  (times are real; the model's are {time_factor:g} times as long)", "dim"),
         ),
         timeline(outcome.snapshot.slots),
-        power_commands(outcome.place),
-        energy(outcome.snapshot, time_factor),
+        power_commands_section(outcome.endpoints),
+        energy_summary(outcome.snapshot, time_factor),
         Text.assemble(("API writes of the manager", "bold"), ("  without Lease renewals and Events", "dim")),
         Text(", ".join(f"{name} {count}" for name, count in writes.most_common()) + f": {writes.total()} in all"),
         Text(""),
         Text.assemble(
             ("Manager", "bold"),
-            f"  led {outcome.leading_after:.1f} s after its start, {outcome.manager_peak:.0f} MiB resident at most",
+            f"  led {outcome.leading_after:.1f} s after its start, {outcome.manager_peak_mib:.0f} MiB resident at most",
         ),
     )
 
 
-def energy(snapshot: Snapshot, time_factor: float) -> Text:
-    """What the slots' records say, for the model's times."""
+def energy_summary(snapshot: PoolSnapshot, time_factor: float) -> Text:
+    """Return the energy use recorded on the slots, multiplied by the time factor."""
     pools = {group.name: group for group in snapshot.groups}
-    # Not today alone: the demo may run through midnight.
-    used = together([of_slot(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots]).periods[Period.WEEK]
+    # Use the weekly total, because the demo may run past midnight.
+    used = sum_energy([slot_energy(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots]).periods[
+        EnergyPeriod.WEEK
+    ]
     hours, kwh, cost, saved = (
         (value or 0) * time_factor for value in (used.on_hours, used.kwh, used.cost, used.saved_kwh)
     )
@@ -146,14 +151,14 @@ def energy(snapshot: Snapshot, time_factor: float) -> Text:
     )
 
 
-def power_commands(place: Place, zone: tzinfo = UTC) -> RenderableType:
-    """The power ledger as a table.
+def power_commands_section(endpoints: SandboxEndpoints, zone: tzinfo = UTC) -> RenderableType:
+    """Fetch the power ledger and return it as a titled table.
 
     Args:
-        place: where the machines are.
-        zone: by whose clocks the times are shown.
+        endpoints: Provides the URL of the BMC.
+        zone: The time zone for the displayed times.
     """
-    ledger = commands(fetch(f"{place.bmc}/ledger"))
+    ledger = parse_ledger(fetch(f"{endpoints.bmc}/ledger"))
     return Group(
         Text.assemble(("Power commands", "bold"), (f"  {len(ledger)}, as the machines received them", "dim")),
         commands_table(ledger, zone),
@@ -161,29 +166,29 @@ def power_commands(place: Place, zone: tzinfo = UTC) -> RenderableType:
 
 
 def timeline(slots: Sequence[Node]) -> Table:
-    """A band per slot, and how long it was in each phase."""
-    moments = [row.at for slot in slots for row in slot.status.recent_transitions]
+    """Return a table with each slot's timeline bar and the time that it spent in each phase."""
+    times = [transition.at for slot in slots for transition in slot.status.recent_transitions]
     table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
     table.add_column("SLOT", no_wrap=True)
     table.add_column("", no_wrap=True)
     table.add_column("PHASES")
-    if not moments:
+    if not times:
         return table
-    start, end = min(moments), max(moments)
+    start, end = min(times), max(times)
     for slot in sorted(slots, key=lambda slot: slot.name):
-        parts = spans(slot, end)
-        words = Text(" ")
-        words = words.join(
-            Text(f"{part.phase} {part.seconds:.1f}s", style=PHASE_STYLES.get(part.phase, ""))
-            for part in parts
-            if part.seconds > 0
+        periods = phase_spans(slot, end)
+        durations = Text(" ")
+        durations = durations.join(
+            Text(f"{period.phase} {period.seconds:.1f}s", style=PHASE_STYLES.get(period.phase, ""))
+            for period in periods
+            if period.seconds > 0
         )
-        table.add_row(slot.name, band(parts, start, end), words)
+        table.add_row(slot.name, timeline_bar(periods, start, end), durations)
     return table
 
 
-def commands_table(ledger: Sequence[Command], zone: tzinfo) -> Table:
-    """A row per command, with its time by the clocks of that zone."""
+def commands_table(ledger: Sequence[PowerCommand], zone: tzinfo) -> Table:
+    """Return a table with one row per command, showing times in the given zone."""
     table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
     for title in ("TIME", "MACHINE", "COMMAND", "SENT BY", "RESULT"):
         table.add_column(title, no_wrap=title != "SENT BY")

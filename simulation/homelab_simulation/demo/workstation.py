@@ -1,4 +1,4 @@
-"""The objects of the demo's night and evening: somebody's workstation, its hours, and work that waits for it."""
+"""Manifests for the schedule and reclaim scenarios: a workstation, its schedule and a workload."""
 
 from __future__ import annotations
 
@@ -17,51 +17,54 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 NAME: Final = "workstation"
-"""Of the machine, its slot and its schedule."""
-ZONE: Final = zones.zone("Europe/Berlin")
-OPENS: Final = 19
-"""The hour at which a night begins."""
-NIGHT: Final = timedelta(hours=12)
-"""How long it is; no zone changes its clocks in the night to a Wednesday."""
-WORK: Final = "night-shift"
+"""The name of the machine, its slot and its ScheduledMachine."""
+ZONE: Final = zones.load_zone("Europe/Berlin")
+WINDOW_START_HOUR: Final = 19
+"""The hour at which the nightly window opens."""
+WINDOW_LENGTH: Final = timedelta(hours=12)
+"""The length of the window. The demo uses a Tuesday night, which has no daylight saving change."""
+WORKLOAD_NAME: Final = "night-shift"
 _GROUP: Final = "desks"
 _TUESDAY: Final = 1
-_LEAD: Final = timedelta(hours=1)
+_MIN_LEAD_TIME: Final = timedelta(hours=1)
 
 
 class Deployment(KubeObject):
-    """appsv1 Deployment."""
+    """An apps/v1 Deployment."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("apps", "v1", "Deployment", "deployments")
 
 
-def evening(now: datetime) -> datetime:
-    """When the next night to a Wednesday begins, at least an hour ahead: the demo never turns a clock back."""
-    wall = now.astimezone(ZONE)
-    begins = wall.replace(hour=OPENS, minute=0, second=0, microsecond=0)
-    begins += timedelta(days=(_TUESDAY - wall.weekday()) % 7)
-    return begins if begins - now >= _LEAD else begins + timedelta(days=7)
+def next_window_start(now: datetime) -> datetime:
+    """Return the start of the next Tuesday window that is at least an hour away.
+
+    The margin ensures that the demo never has to set the clock back.
+    """
+    local_now = now.astimezone(ZONE)
+    start = local_now.replace(hour=WINDOW_START_HOUR, minute=0, second=0, microsecond=0)
+    start += timedelta(days=(_TUESDAY - local_now.weekday()) % 7)
+    return start if start - now >= _MIN_LEAD_TIME else start + timedelta(days=7)
 
 
 def group() -> JsonObject:
-    """The pool of one."""
+    """Return the Group, which has a single machine."""
     return {
-        "apiVersion": pool.API,
+        "apiVersion": pool.API_VERSION,
         "kind": "Group",
         "metadata": {"name": _GROUP, "namespace": pool.NAMESPACE},
         "spec": {
             "minSize": 0,
             "maxSize": 1,
-            "template": {"capacity": pool.MACHINE},
+            "template": {"capacity": pool.MACHINE_CAPACITY},
             "energy": {**pool.TARIFF, "timeZone": str(ZONE)},
         },
     }
 
 
 def slot(bmc: str) -> JsonObject:
-    """The machine, and how it is switched."""
+    """Return the workstation's slot."""
     return {
-        "apiVersion": pool.API,
+        "apiVersion": pool.API_VERSION,
         "kind": "Node",
         "metadata": {"name": NAME, "namespace": pool.NAMESPACE, "labels": {names.LABEL_GROUP: _GROUP}},
         "spec": {
@@ -72,9 +75,9 @@ def slot(bmc: str) -> JsonObject:
     }
 
 
-def hours(first_day: date, time_factor: float) -> JsonObject:
-    """It serves when its owner is away: every night and on weekends, but for one day of that week."""
-    return _scheduled(
+def nightly_schedule(first_day: date, time_factor: float) -> JsonObject:
+    """Return a ScheduledMachine that runs every night and on weekends, with an exception for one day."""
+    return _scheduled_machine(
         schedule={
             "timezone": str(ZONE),
             "windows": [
@@ -83,21 +86,21 @@ def hours(first_day: date, time_factor: float) -> JsonObject:
             ],
             "exceptions": [{"from": str(first_day + timedelta(days=3)), "reason": "release day"}],
         },
-        # Durations of a schedule are whole seconds, and true ones.
+        # Schedule durations are whole seconds, and the manager does not apply the time factor to them.
         gracefulShutdownTimeout=f"{max(1, round(100 / time_factor))}s",
         nodeDrainTimeout=f"{max(10, round(300 / time_factor))}s",
     )
 
 
-def always(program: str) -> JsonObject:
-    """It serves around the clock, until its owner starts that program: part of a command line."""
-    return _scheduled(
+def always_on_schedule(program: str) -> JsonObject:
+    """Return a ScheduledMachine that is always on, and is reclaimed when a command line contains `program`."""
+    return _scheduled_machine(
         schedule={"windows": [{"from": "00:00", "to": "24:00"}]},
         killIfCommands=[f"argv:{program}"],
     )
 
 
-def _scheduled(**spec: object) -> JsonObject:
+def _scheduled_machine(**spec: object) -> JsonObject:
     return {
         "apiVersion": f"{SCHEDULES}/v1alpha1",
         "kind": "ScheduledMachine",
@@ -106,13 +109,13 @@ def _scheduled(**spec: object) -> JsonObject:
     }
 
 
-def work(pods: int = 1) -> JsonObject:
-    """Pods that are wanted day and night, and have no other machine to run on."""
-    labels = {"app": WORK}
+def workload(pods: int = 1) -> JsonObject:
+    """Return a Deployment whose pods can run only on the workstation."""
+    labels = {"app": WORKLOAD_NAME}
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": {"name": WORK, "namespace": pool.NAMESPACE},
+        "metadata": {"name": WORKLOAD_NAME, "namespace": pool.NAMESPACE},
         "spec": {
             "replicas": pods,
             "selector": {"matchLabels": labels},

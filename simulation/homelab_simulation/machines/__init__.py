@@ -1,1 +1,4 @@
-"""Simulated machines: true power, a firmware that takes its time or lies, a kubelet that goes with the power."""
+"""Simulated physical machines, each with a power state, a slow or faulty BMC, and a kubelet.
+
+Start reading at `machine.py`. See docs/simulated-machines.md.
+"""

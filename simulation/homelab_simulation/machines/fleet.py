@@ -1,4 +1,4 @@
-"""All machines of a sandbox."""
+"""The collection of all simulated machines in a sandbox."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from homelab_simulation.machines.machine import Machine, Surroundings
+from homelab_simulation.machines.machine import Machine, MachineContext
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -15,21 +15,21 @@ if TYPE_CHECKING:
     from homelab_simulation.machines.spec import MachineSpec
 
 
-def declared_twice(name: str) -> ValueError:
-    """The error for a second machine of a name."""
+def duplicate_name_error(name: str) -> ValueError:
+    """Return the error for two machines with the same name."""
     return ValueError(f'machine "{name}" is declared twice: give each machine a name of its own')
 
 
 class Fleet:
-    """Machines by name. Use from the event loop's own thread."""
+    """Simulated machines by name. Use it only from the event loop's thread."""
 
-    def __init__(self, around: Surroundings, specs: Iterable[MachineSpec] = ()) -> None:
-        """Machines from specs; `start` turns on those that are on at the start.
+    def __init__(self, context: MachineContext, specs: Iterable[MachineSpec] = ()) -> None:
+        """Create the machines. Call `start` to boot those that are initially on.
 
         Raises:
-            ValueError: two machines of one name.
+            ValueError: Two machines have the same name.
         """
-        self._around = around
+        self._context = context
         self._machines: dict[str, Machine] = {}
         self._started = False
         for spec in specs:
@@ -37,29 +37,29 @@ class Fleet:
 
     @property
     def ledger(self) -> PowerLedger:
-        """The power ledger."""
-        return self._around.ledger
+        """The power ledger that all machines share."""
+        return self._context.ledger
 
     def add(self, spec: MachineSpec) -> Machine:
-        """One more machine; its times are divided by the sandbox's factor.
+        """Add a machine. Its delays are divided by the sandbox's time factor.
 
         Raises:
-            ValueError: the name is taken.
+            ValueError: The name is already in use.
         """
         if spec.name in self._machines:
-            raise declared_twice(spec.name)
-        behaviour = spec.behaviour.scaled(self._around.factor)
-        machine = Machine(replace(spec, behaviour=behaviour), self._around)
+            raise duplicate_name_error(spec.name)
+        behaviour = spec.behaviour.scaled(self._context.factor)
+        machine = Machine(replace(spec, behaviour=behaviour), self._context)
         self._machines[spec.name] = machine
         if self._started:
             machine.start()
         return machine
 
     def __getitem__(self, name: str) -> Machine:
-        """The machine of that name.
+        """Return the machine with this name.
 
         Raises:
-            KeyError: there is none; the message lists those that are.
+            KeyError: There is no such machine. The message lists the existing ones.
         """
         try:
             return self._machines[name]
@@ -68,19 +68,18 @@ class Fleet:
             raise KeyError(f'no machine "{name}": there is {known}') from None
 
     def __iter__(self) -> Iterator[Machine]:
-        """The machines in the order of their declaration."""
+        """Iterate over the machines in the order in which they were added."""
         return iter(list(self._machines.values()))
 
     def __len__(self) -> int:
-        """How many there are."""
         return len(self._machines)
 
     def start(self) -> None:
-        """Let machines boot that are on at the start."""
+        """Boot the machines that are initially on."""
         self._started = True
         for machine in self:
             machine.start()
 
     async def close(self) -> None:
-        """Stop simulating."""
+        """Stop simulating all machines."""
         await asyncio.gather(*(machine.close() for machine in self))

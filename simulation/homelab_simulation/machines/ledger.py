@@ -1,4 +1,4 @@
-"""The power ledger: every power command that a machine ever received, in order. The judge of most fault tests."""
+"""The power ledger, which records every power command that the machines receive. Most fault tests assert on it."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class LedgerEntry:
-    """One command.
+    """One power command.
 
     Attributes:
-        time: When it came, RFC 3339 with microseconds.
-        machine: To which machine.
+        time: When the command arrived, in RFC 3339 format with microseconds.
+        machine: The machine's name.
         command: `on` or `off`.
-        sender: Who sent it: the Job's name for commands of lifecycle Jobs, `hand` for a person at the machine.
-        result: `accepted`, `unchanged` (the machine was so already), `refused`, `ignored` (the firmware said yes and
-            did nothing).
+        sender: The name of the Job that sent the command, or `hand` for the power button.
+        result: `accepted`, `unchanged` (already in that state), `refused`, or `ignored` (the firmware reported success
+            but did nothing).
     """
 
     time: str
@@ -34,23 +34,22 @@ class LedgerEntry:
     result: str
 
     def to_json(self) -> dict[str, Any]:
-        """As written to disk and served over HTTP."""
+        """Return the entry as it is stored on disk and served over HTTP."""
         return asdict(self)
 
 
 class PowerLedger:
-    """Commands in memory and, if a path is given, appended to a JSON lines file.
+    """Power commands in order, kept in memory and optionally appended to a JSON Lines file.
 
-    Guarantee: an entry is on disk before the command's answer leaves. A ledger that is opened on an existing file
-    goes on with what is in it.
+    An entry is written to the file before the command's response is sent.
     """
 
     def __init__(self, now: Callable[[], datetime], path: Path | None = None) -> None:
-        """An empty ledger, or the continued one of a file.
+        """Create a ledger, loading any entries that the file already holds.
 
         Args:
-            now: Dates entries.
-            path: The file; its directory must exist.
+            now: Returns the timestamp for an entry.
+            path: The file, whose directory must exist. None keeps the ledger in memory only.
         """
         self._now = now
         self._path = path
@@ -60,7 +59,7 @@ class PowerLedger:
             self._entries = [LedgerEntry(**json.loads(line)) for line in lines if line.strip()]
 
     def write(self, machine: str, command: str, sender: str, result: str) -> LedgerEntry:
-        """Add an entry, dated now."""
+        """Append an entry with the current time."""
         entry = LedgerEntry(format_micro_time(self._now()), machine, command, sender, result)
         self._entries.append(entry)
         if self._path is not None:
@@ -69,7 +68,7 @@ class PowerLedger:
         return entry
 
     def entries(self, machine: str | None = None, command: str | None = None) -> list[LedgerEntry]:
-        """The entries in order, of one machine or command if asked."""
+        """Return the entries in order, optionally filtered by machine and command."""
         return [
             entry for entry in self._entries if machine in (None, entry.machine) and command in (None, entry.command)
         ]

@@ -1,4 +1,4 @@
-"""One simulated machine."""
+"""One simulated machine: its power state, its response to power commands, and its kubelet."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ import structlog
 from homelab_api.meta import JsonObject, format_time
 from homelab_simulation.machines.runtime import MachineRuntime
 from homelab_simulation.machines.spec import Behaviour, Firmware, MachineSpec, Power
-from kube_sandbox import resources, taints
+from kube_sandbox.apimachinery import resources, taints
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.client import MERGE_PATCH
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.runtime import SimulatedRuntime
-from kube_sandbox.status import ApiStatusError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -30,21 +30,22 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-HAND: Final = "hand"
-"""Sender of commands that a person gives at the machine."""
+MANUAL_SENDER: Final = "hand"
+"""The sender recorded in the ledger when a person presses the power button."""
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings:
-    """What machines share.
+class MachineContext:
+    """The dependencies that all machines share.
 
     Attributes:
-        clock: Sandbox time.
-        ledger: Where commands are written.
-        client: Makes a client for a user name.
-        timings: The kubelets' pace.
-        factor: By how much pods on machines run faster than usual.
-        processes: Makes the runtime for pods of Jobs on a node, given its client and name; None to simulate them too.
+        clock: The sandbox clock.
+        ledger: Records power commands.
+        client: Returns an API client for a user name.
+        timings: The kubelets' delays.
+        factor: The sandbox's time factor, by which simulated delays are divided.
+        processes: Given a node's client and name, returns the runtime for its Job pods. If it is None, Job pods are
+            simulated like all others.
     """
 
     clock: SandboxClock
@@ -57,226 +58,226 @@ class Surroundings:
 
 @dataclass(frozen=True, slots=True)
 class CommandResult:
-    """What the firmware answered: `result` as in the ledger, `acknowledged` whether the sender got a yes."""
+    """The outcome of a power command.
+
+    Attributes:
+        result: The result as recorded in the ledger.
+        acknowledged: Whether the sender receives a success response.
+    """
 
     result: str
     acknowledged: bool
 
 
 class Machine:
-    """Metal with a firmware, an operating system and a kubelet.
+    """A simulated physical machine with firmware, an operating system and a kubelet.
 
-    `power` is the truth, whatever the cluster believes. Use from the event loop's own thread.
+    `power` is the actual power state, regardless of what the cluster reports. Use a machine only from the event loop's
+    thread.
     """
 
-    def __init__(self, spec: MachineSpec, around: Surroundings) -> None:
-        """A machine that is off; `start` turns it on if its spec says so."""
+    def __init__(self, spec: MachineSpec, context: MachineContext) -> None:
+        """Create a machine that is off. `start` boots it if `spec.initially_on` is set."""
         self.spec = spec
         self.behaviour: Behaviour = spec.behaviour
-        self._around = around
+        self._context = context
         self._power = Power.OFF
         self._history: list[tuple[datetime, Power]] = []
         self._listeners: list[Callable[[Machine], None]] = []
-        self._moved = asyncio.Event()
+        self._power_changed = asyncio.Event()
         self._transition: asyncio.Task[None] | None = None
-        self._heading: str | None = None
-        self._system: asyncio.Task[None] | None = None
+        self._pending_command: str | None = None
+        self._os_task: asyncio.Task[None] | None = None
         self._kubelet: Kubelet | None = None
-        self._asleep = False
+        self._suspended = False
         self._runtime: MachineRuntime | None = None
 
     @property
     def name(self) -> str:
-        """Its name at the BMC endpoint."""
+        """The machine's name in the BMC API."""
         return self.spec.name
 
     @property
     def power(self) -> Power:
-        """Where the metal is."""
+        """The actual power state."""
         return self._power
 
     @property
     def is_on(self) -> bool:
-        """True when it draws power."""
+        """Whether the machine draws power."""
         return self._power is not Power.OFF
 
     @property
     def kubelet(self) -> Kubelet | None:
-        """The running kubelet, None when there is none; one that sleeps in memory does not run."""
-        return None if self._asleep else self._kubelet
+        """The running kubelet, or None if there is none or the machine is suspended."""
+        return None if self._suspended else self._kubelet
 
     @property
     def history(self) -> list[tuple[datetime, Power]]:
-        """Every change of power, oldest first."""
+        """Every change of power state with its time, oldest first."""
         return list(self._history)
 
     def on_change(self, listener: Callable[[Machine], None]) -> None:
-        """Be told after each change of power."""
+        """Register a listener that is called after each change of power state."""
         self._listeners.append(listener)
 
     async def wait_for(self, power: Power) -> None:
-        """Wait until the machine is there; returns at once if it is."""
+        """Wait until the machine is in the given power state."""
         while self._power is not power:
-            self._moved.clear()
-            await self._moved.wait()
+            self._power_changed.clear()
+            await self._power_changed.wait()
 
     def start(self) -> None:
-        """Let a machine that is on at the start boot."""
+        """Boot the machine if `spec.initially_on` is set."""
         if self.spec.initially_on and not self.is_on:
-            self._set(Power.BOOTING)
-            self._go("on", self._boot())
-
-    # --- commands --------------------------------------------------------------------------------------------
+            self._set_power(Power.BOOTING)
+            self._start_transition("on", self._boot())
 
     def command(self, command: str, sender: str) -> CommandResult:
-        """A power command over the BMC; written to the ledger whatever comes of it.
+        """Handle a power command from the BMC and record it in the ledger, whatever its result.
 
         Args:
             command: `on` or `off`.
-            sender: Who sent it.
+            sender: The name to record as the sender.
 
         Raises:
-            ValueError: any other command (not written).
+            ValueError: The command is unknown. It is not recorded.
         """
         if command not in ("on", "off"):
             raise ValueError(f'unknown power command "{command}": send "on" or "off"')
-        result = self._decide(command)
-        self._around.ledger.write(self.name, command, sender, result.result)
+        result = self._apply_command(command)
+        self._context.ledger.write(self.name, command, sender, result.result)
         log.info("power command", machine=self.name, command=command, sender=sender, result=result.result)
         return result
 
-    async def answer_pause(self) -> None:
-        """Wait as long as the management endpoint takes to answer."""
-        await self._around.clock.sleep(self.behaviour.reply_delay)
+    async def wait_reply_delay(self) -> None:
+        """Wait for the BMC's configured response delay."""
+        await self._context.clock.sleep(self.behaviour.reply_delay)
 
-    def _decide(self, command: str) -> CommandResult:
+    def _apply_command(self, command: str) -> CommandResult:
         firmware = self.behaviour.power_on if command == "on" else self.behaviour.power_off
         if firmware is Firmware.REFUSE:
             return CommandResult("refused", acknowledged=False)
         if firmware is Firmware.LIE:
             return CommandResult("ignored", acknowledged=True)
         acknowledged = firmware is not Firmware.LATE
-        if self._heading == command or self._is_so(command):
+        if self._pending_command == command or self._is_already(command):
             return CommandResult("unchanged", acknowledged)
-        self._go(command, self._turn_on() if command == "on" else self._turn_off())
+        self._start_transition(command, self._power_on() if command == "on" else self._power_off())
         return CommandResult("accepted", acknowledged)
 
-    def _is_so(self, command: str) -> bool:
-        """Whether the machine is where the command would bring it, and not on its way elsewhere."""
-        return self._heading is None and self.is_on == (command == "on")
-
-    # --- what happens to machines ------------------------------------------------------------------------------
+    def _is_already(self, command: str) -> bool:
+        """Return whether the machine is already in the commanded state, with no transition in progress."""
+        return self._pending_command is None and self.is_on == (command == "on")
 
     def press_button(self) -> CommandResult:
-        """A person presses the power button: on if off, off if on."""
-        return self.command("off" if self.is_on else "on", HAND)
+        """Simulate a press of the power button, which toggles the power."""
+        return self.command("off" if self.is_on else "on", MANUAL_SENDER)
 
     def cut_power(self) -> None:
-        """The plug is pulled: off at once, nothing is said to anybody."""
+        """Simulate a power loss. The machine turns off immediately, without notifying the cluster."""
         self._halt()
-        self._set(Power.OFF)
+        self._set_power(Power.OFF)
 
     def crash(self) -> None:
-        """The kernel panics: the machine stays on and says nothing any more."""
+        """Simulate a kernel panic. The machine stays powered on, but its kubelet and pods stop."""
         if self.is_on:
             self._halt()
-            self._set(Power.CRASHED)
+            self._set_power(Power.CRASHED)
 
     def reboot(self) -> None:
-        """The operating system restarts: the kubelet goes and comes back after the boot time."""
+        """Simulate a reboot. The kubelet stops and starts again after the boot time."""
         if self.is_on:
             self._halt()
-            self._set(Power.BOOTING)
-            self._go("on", self._boot())
+            self._set_power(Power.BOOTING)
+            self._start_transition("on", self._boot())
 
     def change(self, behaviour: Behaviour) -> None:
-        """Behave differently from now on; a boot under way keeps the times that it began with."""
+        """Replace the machine's behaviour. A delay that is already running keeps its original length."""
         self.behaviour = behaviour
-        if self._kubelet is not None and not self._asleep:
+        if self._kubelet is not None and not self._suspended:
             if behaviour.kubelet_hung or (behaviour.join_refused and not self._kubelet.agent.registered):
                 self._kubelet.hang()
             else:
                 self._kubelet.resume()
 
     async def close(self) -> None:
-        """Stop simulating; like cut_power, but not part of the story."""
-        tasks = [task for task in (self._transition, self._system) if task is not None]
+        """Stop the simulation without recording a change of power state."""
+        tasks = [task for task in (self._transition, self._os_task) if task is not None]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        self._lose_memory()
+        self._clear_runtime_state()
 
-    # --- transitions -------------------------------------------------------------------------------------------
-
-    def _go(self, heading: str, transition: Coroutine[None, None, None]) -> None:
+    def _start_transition(self, command: str, transition: Coroutine[None, None, None]) -> None:
         if self._transition is not None:
             self._transition.cancel()
-        self._heading = heading
-        task = asyncio.get_running_loop().create_task(transition, name=f"{self.name} {heading}")
+        self._pending_command = command
+        task = asyncio.get_running_loop().create_task(transition, name=f"{self.name} {command}")
         self._transition = task
-        task.add_done_callback(self._arrived)
+        task.add_done_callback(self._transition_done)
 
-    def _arrived(self, task: asyncio.Task[None]) -> None:
+    def _transition_done(self, task: asyncio.Task[None]) -> None:
         if task is self._transition:
             self._transition = None
-            self._heading = None
+            self._pending_command = None
         if not task.cancelled() and task.exception() is not None:
-            log.error("machine failed", machine=self.name, error=repr(task.exception()))
+            log.error("power transition failed", machine=self.name, error=repr(task.exception()))
 
     def _halt(self) -> None:
-        """Whatever runs on the machine ends between two instructions."""
-        for task in (self._transition, self._system):
+        """Abruptly stop any transition and everything that runs on the machine."""
+        for task in (self._transition, self._os_task):
             if task is not None:
                 task.cancel()
-        self._transition = self._system = None
-        self._heading = None
-        self._lose_memory()
+        self._transition = self._os_task = None
+        self._pending_command = None
+        self._clear_runtime_state()
 
-    def _lose_memory(self) -> None:
-        """What runs on a machine ends with its power or its kernel."""
+    def _clear_runtime_state(self) -> None:
+        """Drop the kubelet and kill the pods' processes."""
         self._kubelet = None
-        self._asleep = False
+        self._suspended = False
         if self._runtime is not None:
             self._runtime.kill()
             self._runtime = None
 
-    async def _turn_on(self) -> None:
-        await self._around.clock.sleep(self.behaviour.firmware_delay)
+    async def _power_on(self) -> None:
+        await self._context.clock.sleep(self.behaviour.firmware_delay)
         if self._power is Power.UP:
-            return  # an `off` that had not begun yet was called back
-        if self._asleep:
-            await self._wake()
+            return  # This cancelled an `off` that had not started yet.
+        if self._suspended:
+            await self._resume()
             return
-        self._end_system()
+        self._stop_os()
         await self._boot()
 
-    async def _wake(self) -> None:
-        """From memory: what ran goes on; the same boot, the same kubelet."""
-        self._set(Power.BOOTING)
-        await self._around.clock.sleep(self.behaviour.boot_seconds)
+    async def _resume(self) -> None:
+        """Resume from suspend-to-RAM. The same kubelet continues, unless `restarts_kubelet` is set."""
+        self._set_power(Power.BOOTING)
+        await self._context.clock.sleep(self.behaviour.boot_seconds)
         if self.behaviour.dead:
             return
-        self._asleep = False
+        self._suspended = False
         if self.behaviour.restarts_kubelet:
-            self._end_system()
-            self._start_system()
+            self._stop_os()
+            self._start_os()
         elif self._kubelet is not None and not self.behaviour.kubelet_hung:
             self._kubelet.resume()
-        self._set(Power.UP)
+        self._set_power(Power.UP)
 
     async def _boot(self) -> None:
-        self._set(Power.BOOTING)
-        await self._around.clock.sleep(self.behaviour.boot_seconds)
+        self._set_power(Power.BOOTING)
+        await self._context.clock.sleep(self.behaviour.boot_seconds)
         if self.behaviour.dead:
             return
-        self._start_system()
-        self._set(Power.UP)
+        self._start_os()
+        self._set_power(Power.UP)
 
-    async def _turn_off(self) -> None:
-        await self._around.clock.sleep(self.behaviour.firmware_delay)
-        suspends = self._asleep or (self.behaviour.suspends and self._kubelet is not None)
+    async def _power_off(self) -> None:
+        await self._context.clock.sleep(self.behaviour.firmware_delay)
+        suspends = self._suspended or (self.behaviour.suspends and self._kubelet is not None)
         if self._power is Power.UP:
-            self._set(Power.STOPPING)
+            self._set_power(Power.STOPPING)
             if (
                 not suspends
                 and self.behaviour.announce_shutdown
@@ -284,87 +285,87 @@ class Machine:
                 and not self._kubelet.hung
             ):
                 with contextlib.suppress(ApiStatusError, OSError):
-                    await self._kubelet.say_shutting_down()
-            await self._around.clock.sleep(self.behaviour.stop_seconds)
+                    await self._kubelet.report_shutdown()
+            await self._context.clock.sleep(self.behaviour.stop_seconds)
         if suspends and self._kubelet is not None:
             self._kubelet.hang()
-            self._asleep = True
+            self._suspended = True
         else:
-            self._end_system()
-        self._set(Power.OFF)
+            self._stop_os()
+        self._set_power(Power.OFF)
 
-    def _end_system(self) -> None:
-        if self._system is not None:
-            self._system.cancel()
-            self._system = None
-        self._lose_memory()
+    def _stop_os(self) -> None:
+        if self._os_task is not None:
+            self._os_task.cancel()
+            self._os_task = None
+        self._clear_runtime_state()
 
-    def _start_system(self) -> None:
-        around = self._around
+    def _start_os(self) -> None:
+        context = self._context
         node = self.spec.node_spec
         behaviour = self.behaviour
         registered = replace(node, taints=(*node.taints, *behaviour.startup_taints))
-        simulated = SimulatedRuntime(around.clock, 1.0 / around.factor)
-        client = around.client(f"system:node:{node.name}")
-        processes = around.processes(client, node.name) if around.processes is not None else None
+        simulated = SimulatedRuntime(context.clock, 1.0 / context.factor)
+        client = context.client(f"system:node:{node.name}")
+        processes = context.processes(client, node.name) if context.processes is not None else None
         self._runtime = MachineRuntime(simulated, processes)
         kubelet = Kubelet(
             client,
-            around.clock,
+            context.clock,
             registered,
             self._runtime,
-            around.timings,
-            wall=self._wall,
+            context.timings,
+            wall_clock=self._wall_clock,
         )
         if behaviour.kubelet_hung or behaviour.join_refused:
             kubelet.hang()
         self._kubelet = kubelet
-        self._system = asyncio.get_running_loop().create_task(
-            self._run_system(kubelet, behaviour.startup_taints), name=f"{self.name} system"
+        self._os_task = asyncio.get_running_loop().create_task(
+            self._run_os(kubelet, behaviour.startup_taints), name=f"{self.name} system"
         )
 
-    async def _run_system(self, kubelet: Kubelet, startup_taints: tuple[JsonObject, ...]) -> None:
+    async def _run_os(self, kubelet: Kubelet, startup_taints: tuple[JsonObject, ...]) -> None:
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(kubelet.run())
                 if startup_taints:
                     group.create_task(self._clear_startup_taints(kubelet, startup_taints))
         except* Exception:
-            log.exception("system failed", machine=self.name)
+            log.exception("simulated operating system failed", machine=self.name)
 
     async def _clear_startup_taints(self, kubelet: Kubelet, startup_taints: tuple[JsonObject, ...]) -> None:
-        """What a network plugin's agent does once it works: take its own taint away."""
+        """Remove the startup taints after the node is ready, as the agent of a network plugin does."""
         await kubelet.agent.became_ready.wait()
         while self.behaviour.startup_taints_clear is None:
-            await self._around.clock.sleep(1.0 / self._around.factor)
-        await self._around.clock.sleep(self.behaviour.startup_taints_clear)
-        client = self._around.client(f"sandbox:node-agent:{self.name}")
+            await self._context.clock.sleep(1.0 / self._context.factor)
+        await self._context.clock.sleep(self.behaviour.startup_taints_clear)
+        client = self._context.client(f"sandbox:node-agent:{self.name}")
         target = resources.path(resources.NODES, name=kubelet.agent.node.name)
         cleared = {(taint["key"], taint["effect"]) for taint in startup_taints}
         while True:
             with contextlib.suppress(ApiStatusError, OSError):
                 node = await client.get(target)
-                left = [item for item in taints.taints_of(node) if (item["key"], item["effect"]) not in cleared]
+                remaining = [item for item in taints.taints_of(node) if (item["key"], item["effect"]) not in cleared]
                 version = node["metadata"]["resourceVersion"]
-                body = {"metadata": {"resourceVersion": version}, "spec": {"taints": left or None}}
+                body = {"metadata": {"resourceVersion": version}, "spec": {"taints": remaining or None}}
                 await client.patch(target, body, MERGE_PATCH)
                 return
-            await self._around.clock.sleep(0.5 / self._around.factor)
+            await self._context.clock.sleep(0.5 / self._context.factor)
 
-    def _wall(self) -> datetime:
-        return self._around.clock.now() + timedelta(seconds=self.behaviour.clock_skew)
+    def _wall_clock(self) -> datetime:
+        return self._context.clock.now() + timedelta(seconds=self.behaviour.clock_skew)
 
-    def _set(self, power: Power) -> None:
+    def _set_power(self, power: Power) -> None:
         if power is self._power:
             return
         self._power = power
-        self._history.append((self._around.clock.now(), power))
-        self._moved.set()
+        self._history.append((self._context.clock.now(), power))
+        self._power_changed.set()
         for listener in self._listeners:
             listener(self)
 
     def to_json(self) -> JsonObject:
-        """As served over HTTP."""
+        """Return the machine as the BMC API serves it."""
         return {
             "name": self.name,
             "node": self.spec.node_spec.name,

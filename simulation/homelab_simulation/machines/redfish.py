@@ -1,11 +1,11 @@
-"""The machines as a Redfish service, so that the operator's own driver can switch them.
+"""Serves the simulated machines over Redfish, so that the operator's real Redfish driver can control them.
 
-* `GET /redfish/v1/Systems`, `GET /redfish/v1/Systems/<name>`
-* `POST /redfish/v1/Systems/<name>/Actions/ComputerSystem.Reset` with `{"ResetType": "On", "GracefulShutdown" or
-  "ForceOff"}`
+* `GET /redfish/v1/Systems` and `GET /redfish/v1/Systems/<name>`
+* `POST /redfish/v1/Systems/<name>/Actions/ComputerSystem.Reset`, with a `ResetType` of `On`, `GracefulShutdown` or
+  `ForceOff`
 
-Who sends is read from the comment of the User-Agent, `program (sender)`: Redfish has no field for it. Any user and
-password is taken.
+Redfish has no field for the sender, so it is read from the User-Agent comment: `program (sender)`. Any username and
+password are accepted.
 """
 
 from __future__ import annotations
@@ -23,47 +23,47 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_simulation.machines.machine import CommandResult
 
-_ROOT: Final = "/redfish/v1/Systems"
-_ACTION: Final = "Actions/ComputerSystem.Reset"
+_SYSTEMS_PATH: Final = "/redfish/v1/Systems"
+_RESET_ACTION: Final = "Actions/ComputerSystem.Reset"
 _COMMANDS: Final = {"On": "on", "GracefulShutdown": "off", "ForceOff": "off"}
-_STATES: Final = {Power.OFF: "Off", Power.STOPPING: "PoweringOff"}
-_SENDER: Final = re.compile(r"\(([^()]+)\)")
+_POWER_STATES: Final = {Power.OFF: "Off", Power.STOPPING: "PoweringOff"}
+_SENDER_PATTERN: Final = re.compile(r"\(([^()]+)\)")
 
 
-class System(Protocol):
-    """What the service needs of a machine; see Machine."""
+class RedfishSystem(Protocol):
+    """The part of `Machine` that the Redfish service needs."""
 
     @property
     def name(self) -> str:
-        """Its Id."""
+        """The system's Redfish Id."""
 
     @property
     def power(self) -> Power:
-        """Where it is."""
+        """The actual power state."""
 
     def command(self, command: str, sender: str) -> CommandResult:
-        """Take `on` or `off`."""
+        """Handle the power command `on` or `off`."""
 
-    async def answer_pause(self) -> None:
-        """Wait as long as an answer takes."""
+    async def wait_reply_delay(self) -> None:
+        """Wait for the configured response delay."""
 
     def cut_power(self) -> None:
-        """Go off at once."""
+        """Power off immediately."""
 
 
-class RedfishFace:
-    """Adds the service to the management endpoint.
+class RedfishService:
+    """The Redfish routes of the BMC server.
 
     Args:
-        machines: all machines.
-        find: the machine that a request names.
-        body: a request's JSON.
+        machines: Returns all machines.
+        find: Returns the machine that a request refers to.
+        body: Returns a request's JSON body.
     """
 
     def __init__(
         self,
-        machines: Callable[[], Sequence[System]],
-        find: Callable[[web.Request], System],
+        machines: Callable[[], Sequence[RedfishSystem]],
+        find: Callable[[web.Request], RedfishSystem],
         body: Callable[[web.Request], Awaitable[JsonObject]],
     ) -> None:
         self._machines = machines
@@ -71,35 +71,35 @@ class RedfishFace:
         self._body = body
 
     def add_to(self, app: web.Application) -> None:
-        """Serve it there."""
-        app.router.add_get(_ROOT, self._list)
-        app.router.add_get(f"{_ROOT}/{{name}}", self._show)
-        app.router.add_post(f"{_ROOT}/{{name}}/{_ACTION}", self._reset)
+        """Register the Redfish routes on an application."""
+        app.router.add_get(_SYSTEMS_PATH, self._list_systems)
+        app.router.add_get(f"{_SYSTEMS_PATH}/{{name}}", self._get_system)
+        app.router.add_post(f"{_SYSTEMS_PATH}/{{name}}/{_RESET_ACTION}", self._reset)
 
-    async def _list(self, _request: web.Request) -> web.Response:
-        members = [{"@odata.id": f"{_ROOT}/{machine.name}"} for machine in self._machines()]
+    async def _list_systems(self, _request: web.Request) -> web.Response:
+        members = [{"@odata.id": f"{_SYSTEMS_PATH}/{machine.name}"} for machine in self._machines()]
         return web.json_response({"Members": members, "Members@odata.count": len(members)})
 
-    async def _show(self, request: web.Request) -> web.Response:
+    async def _get_system(self, request: web.Request) -> web.Response:
         machine = self._find(request)
         reset: dict[str, Any] = {
-            "target": f"{_ROOT}/{machine.name}/{_ACTION}",
+            "target": f"{_SYSTEMS_PATH}/{machine.name}/{_RESET_ACTION}",
             "ResetType@Redfish.AllowableValues": list(_COMMANDS),
         }
-        state = _STATES.get(machine.power, "On")
+        state = _POWER_STATES.get(machine.power, "On")
         actions = {"#ComputerSystem.Reset": reset}
         return web.json_response({"Id": machine.name, "PowerState": state, "Actions": actions})
 
     async def _reset(self, request: web.Request) -> web.Response:
         machine = self._find(request)
-        kind = str((await self._body(request)).get("ResetType"))
-        if kind not in _COMMANDS:
-            return web.json_response({"error": {"message": f"ResetType {kind} is not supported"}}, status=400)
-        found = _SENDER.search(request.headers.get("User-Agent", ""))
-        result = machine.command(_COMMANDS[kind], found.group(1) if found else "redfish")
-        await machine.answer_pause()
+        reset_type = str((await self._body(request)).get("ResetType"))
+        if reset_type not in _COMMANDS:
+            return web.json_response({"error": {"message": f"ResetType {reset_type} is not supported"}}, status=400)
+        sender_match = _SENDER_PATTERN.search(request.headers.get("User-Agent", ""))
+        result = machine.command(_COMMANDS[reset_type], sender_match.group(1) if sender_match else "redfish")
+        await machine.wait_reply_delay()
         if not result.acknowledged:
             return web.json_response({"error": {"message": "the firmware did not confirm"}}, status=502)
-        if kind == "ForceOff":
+        if reset_type == "ForceOff":
             machine.cut_power()
         return web.Response(status=204)

@@ -1,4 +1,4 @@
-"""What a machine is and how it behaves, as data that can be changed while it runs."""
+"""The definition of a simulated machine, and the behaviour settings that can change while it runs."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ if TYPE_CHECKING:
 
 
 class Power(StrEnum):
-    """Where the metal is.
+    """The actual power state of a machine.
 
-    `booting` and `stopping` draw power; so does `crashed` (a kernel panic: fans on, nothing runs).
+    Every state except `off` draws power. `crashed` is a kernel panic, where the machine is on but nothing runs.
     """
 
     OFF = "off"
@@ -26,10 +26,12 @@ class Power(StrEnum):
 
 
 class Firmware(StrEnum):
-    """How the firmware answers a power command.
+    """How the firmware responds to a power command.
 
-    `obey` does it; `lie` says yes and does nothing; `refuse` says no; `late` does it but answers an error, as if the
-    reply were lost.
+    * `obey` executes the command.
+    * `lie` reports success but does nothing.
+    * `refuse` rejects the command.
+    * `late` executes the command but returns an error, as if the response were lost.
     """
 
     OBEY = "obey"
@@ -40,25 +42,25 @@ class Firmware(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Behaviour:
-    """How a machine behaves; times in seconds.
+    """The delays and faults of a machine. Times are in seconds.
 
     Attributes:
-        reply_delay: How long the management endpoint takes to answer a command (which is carried out at once).
-        firmware_delay: From an accepted command until the power changes.
-        boot_seconds: From power until the kubelet starts.
-        stop_seconds: From an off command until the power goes (the operating system shuts down).
-        power_on: What the firmware does with `on`.
-        power_off: What the firmware does with `off`.
-        dead: Power comes, nothing boots.
-        join_refused: The kubelet starts but is not let in (expired token, wrong password).
-        kubelet_hung: The kubelet says and does nothing any more; the machine is on.
-        announce_shutdown: On `off` the kubelet posts Ready=False first (graceful node shutdown).
-        suspends: `off` is suspend to memory: what runs freezes, kubelet and pods too, and goes on after `on` and the
-            boot time as if nothing had been. Nothing is announced, and nothing is said while it sleeps.
-        restarts_kubelet: One that suspends starts its kubelet anew when it wakes, so that it registers again.
-        clock_skew: What the machine's clock is ahead (negative: behind).
-        startup_taints: Taints at registration that an agent on the node takes away, such as a network plugin's.
-        startup_taints_clear: Seconds from Ready until they are taken away; None for never.
+        reply_delay: How long the BMC takes to respond. The command itself is not delayed.
+        firmware_delay: Time from an accepted command until the power state changes.
+        boot_seconds: Time from power on until the kubelet starts.
+        stop_seconds: Time that the operating system takes to shut down.
+        power_on: How the firmware responds to `on`.
+        power_off: How the firmware responds to `off`.
+        dead: The machine powers on but never boots.
+        join_refused: The kubelet starts but cannot register, as with an expired token.
+        kubelet_hung: The machine is on, but its kubelet makes no API calls.
+        announce_shutdown: On `off`, the kubelet first posts Ready=False (graceful node shutdown).
+        suspends: `off` suspends to RAM. The kubelet freezes without notifying the cluster, and continues after `on` and
+            the boot time.
+        restarts_kubelet: After a suspend, the kubelet restarts and registers again.
+        clock_skew: How far the machine's clock is ahead. Negative values mean behind.
+        startup_taints: Taints that the node registers with and that a node agent, such as a network plugin, removes.
+        startup_taints_clear: Time from Ready until the startup taints are removed, or None for never.
     """
 
     reply_delay: float = 0.0
@@ -78,46 +80,46 @@ class Behaviour:
     startup_taints_clear: float | None = 5.0
 
     def changed(self, values: JsonObject) -> Behaviour:
-        """With some values replaced, from JSON.
+        """Return a copy with the fields from a JSON object applied.
 
         Raises:
-            ValueError: naming the field and what it accepts.
+            ValueError: A field is unknown or has an invalid value.
         """
         known = {item.name: item for item in fields(self)}
         checked: dict[str, Any] = {}
         for name, value in values.items():
             if name not in known:
                 raise ValueError(f'unknown behaviour "{name}": choose from {", ".join(known)}')
-            checked[name] = _checked(name, value)
+            checked[name] = _validated_value(name, value)
         return replace(self, **checked)
 
     def scaled(self, factor: float) -> Behaviour:
-        """Every time divided by the factor."""
-        times = {name: getattr(self, name) / factor for name in _TIMES}
+        """Return a copy with every delay divided by `factor`."""
+        times = {name: getattr(self, name) / factor for name in _DELAY_FIELDS}
         if self.startup_taints_clear is not None:
             times["startup_taints_clear"] = self.startup_taints_clear / factor
         return replace(self, **times)
 
     def to_json(self) -> JsonObject:
-        """As served over HTTP."""
-        return {item.name: _plain(getattr(self, item.name)) for item in fields(self)}
+        """Return the behaviour as the BMC API serves it."""
+        return {item.name: _json_value(getattr(self, item.name)) for item in fields(self)}
 
 
-_TIMES: Final = ("reply_delay", "firmware_delay", "boot_seconds", "stop_seconds")
-_FLAGS: Final = ("dead", "join_refused", "kubelet_hung", "announce_shutdown", "suspends", "restarts_kubelet")
+_DELAY_FIELDS: Final = ("reply_delay", "firmware_delay", "boot_seconds", "stop_seconds")
+_BOOLEAN_FIELDS: Final = ("dead", "join_refused", "kubelet_hung", "announce_shutdown", "suspends", "restarts_kubelet")
 
 
-def _plain(value: Any) -> Any:
+def _json_value(value: Any) -> Any:
     return list(value) if isinstance(value, tuple) else value
 
 
-def _checked(name: str, value: Any) -> Any:
+def _validated_value(name: str, value: Any) -> Any:
     if name in ("power_on", "power_off"):
         choices = [item.value for item in Firmware]
         if value not in choices:
             raise ValueError(f'{name}: "{value}" is not one of {", ".join(choices)}')
         return Firmware(value)
-    if name in _FLAGS:
+    if name in _BOOLEAN_FIELDS:
         if not isinstance(value, bool):
             raise ValueError(f'{name}: "{value}" must be true or false')
         return value
@@ -130,7 +132,7 @@ def _checked(name: str, value: Any) -> Any:
     if name == "startup_taints_clear" and value is None:
         return None
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise ValueError(f'{name}: "{value}" must be a number of seconds')  # noqa: TRY004 - one error for bad input
+        raise ValueError(f'{name}: "{value}" must be a number of seconds')  # noqa: TRY004 - all invalid input raises ValueError
     if name != "clock_skew" and value < 0:
         raise ValueError(f"{name}: {value} must not be negative")
     return float(value)
@@ -138,13 +140,13 @@ def _checked(name: str, value: Any) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class MachineSpec:
-    """A machine of the sandbox.
+    """The definition of a simulated machine.
 
     Attributes:
-        name: Its name at the BMC endpoint.
-        node: How its kubelet registers; by default a node of the machine's name.
-        behaviour: How it behaves at first.
-        initially_on: Whether it is on at the start (it boots then, without a command in the ledger).
+        name: The machine's name in the BMC API.
+        node: The Node that its kubelet registers. Defaults to a node with the machine's name.
+        behaviour: The initial delays and faults.
+        initially_on: Boot the machine when the sandbox starts. No command is recorded in the ledger.
     """
 
     name: str
@@ -154,5 +156,5 @@ class MachineSpec:
 
     @property
     def node_spec(self) -> NodeSpec:
-        """The node, by default one of the machine's name."""
+        """The Node to register, with the default applied."""
         return self.node or NodeSpec(self.name)

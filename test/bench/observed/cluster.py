@@ -18,18 +18,18 @@ from homelab_api import names
 from homelab_api.core import Lease
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.cli.cluster import cluster_config
-from homelab_autoscaler.cli.kinds import CustomResourceDefinition
+from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
+from homelab_autoscaler.cli.connection import cluster_config
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool
-from kube_sandbox.ports import free_port
+from kube_sandbox.net import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.meta import JsonObject
-    from homelab_simulation.demo.processes import Children
+    from homelab_simulation.demo.processes import ChildProcesses
 
 
 def slot_of(machine: str, group: str = pool.GROUP) -> JsonObject:
@@ -61,7 +61,7 @@ class ObservedCluster:
         ports: of the manager that runs: `health`, `grpc`, `metrics`.
     """
 
-    def __init__(self, directory: Path, children: Children) -> None:
+    def __init__(self, directory: Path, children: ChildProcesses) -> None:
         self.directory = directory
         self.children = children
         self.client: Client

@@ -6,19 +6,19 @@ import signal
 import time
 
 import pytest
-from grounds import evidence
-from grounds.cluster import connected
-from grounds.ground import POWER_URL, Ground
-from grounds.installers import autoscaler_image
-from grounds.machines import Machine, switch_by_hand
-from grounds.pool import Pool
-from grounds.power import PowerEndpoint
-from grounds.product import Product
-from grounds.simulated import simulated
-from grounds.workload import Workload
-from installed.world import ROOT
+from environments import artifacts
+from environments.cluster import connect_to_cluster
+from environments.config import POWER_URL, Environment
+from environments.installation import Installation
+from environments.installers import autoscaler_image
+from environments.machines import Machine, set_power_manually
+from environments.pool import E2EPool
+from environments.power import PowerEndpoint
+from environments.simulated import simulated_environment
+from environments.workload import Workload
+from installed.cluster import ROOT
 
-from kube_sandbox.quantity import parse_quantity
+from kube_sandbox.apimachinery.quantity import parse_quantity
 
 KEPT = ROOT / "build" / "e2e" / time.strftime("%Y%m%d-%H%M%S")
 ENVIRONMENT = pytest.StashKey[str]()
@@ -36,9 +36,9 @@ def ground(tmp_path_factory):
                 pytest.exit(
                     f"E2E_IMAGE is set, but the sandbox runs no image: set {POWER_URL} too", pytest.ExitCode.USAGE_ERROR
                 )
-            variables |= stack.enter_context(simulated(tmp_path_factory.mktemp("ground"), KEPT))
+            variables |= stack.enter_context(simulated_environment(tmp_path_factory.mktemp("ground"), KEPT))
         try:
-            described = Ground.of(variables)
+            described = Environment.of(variables)
         except ValueError as error:
             pytest.exit(str(error), pytest.ExitCode.USAGE_ERROR)
         yield described
@@ -46,7 +46,7 @@ def ground(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def cluster(pytestconfig, ground):
-    with connected(ground) as found:
+    with connect_to_cluster(ground) as found:
         pytestconfig.stash[ENVIRONMENT] = (
             f"Kubernetes {found.get('/version')['gitVersion']}, installed with {ground.install}, "
             f"autoscaler {autoscaler_image(ground, found)}"
@@ -61,8 +61,8 @@ def power(ground):
 
 @pytest.fixture(scope="session")
 def product(ground, cluster):
-    found = Product(ground, cluster)
-    if traces := found.traces():
+    found = Installation(ground, cluster)
+    if traces := found.leftovers():
         text = f"this cluster has {traces[0]}, which the suite would delete: uninstall first, or take another cluster"
         pytest.exit(text, pytest.ExitCode.USAGE_ERROR)
     yield found
@@ -81,7 +81,7 @@ def machines(product, ground, cluster, power):
 @pytest.fixture(scope="session")
 def capacity(machines):
     """What both machines have for pods, by their own word."""
-    switch_by_hand(*machines, on=True)
+    set_power_manually(*machines, on=True)
     offers = [machine.node()["status"]["allocatable"] for machine in machines]
     return {name: min((offer[name] for offer in offers), key=parse_quantity) for name in ("cpu", "memory", "pods")}
 
@@ -89,7 +89,7 @@ def capacity(machines):
 @pytest.fixture
 def undeclared(request, ground, cluster, power, product, capacity):
     """A pool of which nothing is declared yet; whatever will be is removed afterwards."""
-    found = Pool(ground, cluster, power, capacity)
+    found = E2EPool(ground, cluster, power, capacity)
     request.node.stash[TOLD] = (cluster, product, found)
     yield found
     found.remove()
@@ -99,8 +99,8 @@ def undeclared(request, ground, cluster, power, product, capacity):
 def pool(request, undeclared, product, machines):
     """This release leads, the machines are off, and there is a group without slots."""
     product.install(host_access=request.node.get_closest_marker("kubelet") is not None)
-    switch_by_hand(*machines, on=False)
-    undeclared.declare_group()
+    set_power_manually(*machines, on=False)
+    undeclared.create_group()
     return undeclared
 
 
@@ -120,14 +120,14 @@ def pytest_runtest_makereport(item):
         cluster, product, pool = item.stash[TOLD]
         timeline = ""
         with _or_say_why_not(report):
-            timeline = evidence.timeline(pool)
+            timeline = artifacts.render_timeline(pool)
             report.user_properties.append(("timeline", timeline))
         if report.failed:
             folder = KEPT / item.name / report.when
             report.user_properties.append(("kept", f"Logs and objects: {folder}"))
             files = {"failure.txt": report.longreprtext, "timeline.txt": timeline, **product.past_logs}
             with _or_say_why_not(report):
-                evidence.keep(cluster, folder, files)
+                artifacts.save_artifacts(cluster, folder, files)
     return report
 
 

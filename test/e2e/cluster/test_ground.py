@@ -3,13 +3,13 @@
 import re
 
 import pytest
-from grounds.ground import Ground
-from installed.world import ROOT
+from environments.config import Environment
+from installed.cluster import ROOT
 
 
 def test_every_variable_that_is_missing_mistyped_or_senseless_is_named():
     with pytest.raises(ValueError, match=r"docs/e2e\.md") as refused:
-        Ground.of({"E2E_POWER_URL": "10.0.0.2:80", "E2E_IMG": "mine:1", "HOME": "/"})
+        Environment.of({"E2E_POWER_URL": "10.0.0.2:80", "E2E_IMG": "mine:1", "HOME": "/"})
 
     assert dict(re.findall(r'(\w+)="(.*?)": ', str(refused.value))) == {
         "KUBECONFIG": "",
@@ -22,4 +22,4 @@ def test_every_variable_that_is_missing_mistyped_or_senseless_is_named():
 def test_the_page_has_a_row_for_each_variable():
     rows = re.findall(r"^\| `(E2E_\w+|KUBECONFIG)` \|", (ROOT / "docs/e2e.md").read_text(), re.MULTILINE)
 
-    assert rows == [field.alias for field in Ground.model_fields.values()]
+    assert rows == [field.alias for field in Environment.model_fields.values()]

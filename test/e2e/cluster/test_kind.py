@@ -6,12 +6,12 @@ import subprocess
 import sys
 
 import pytest
-from grounds.ground import Ground
-from grounds.power import PowerEndpoint
-from grounds.web import RefusedError, ask
-from installed.world import ROOT
+from environments.config import Environment
+from environments.http_client import HttpStatusError, http_request
+from environments.power import PowerEndpoint
+from installed.cluster import ROOT
 
-from kube_sandbox.testing.waiting import eventually
+from kube_sandbox.testing.sync import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
@@ -80,7 +80,9 @@ def test_the_stories_get_a_ground_of_which_nothing_is_left_however_they_end(host
     if not code:
         first, second = (host / "versions").read_text().splitlines()
         assert first != second
-        ground = Ground.of(dict(entry.partition("=")[::2] for entry in (host / "environment").read_text().split("\0")))
+        ground = Environment.of(
+            dict(entry.partition("=")[::2] for entry in (host / "environment").read_text().split("\0"))
+        )
         assert ground.kubeconfig == str(host / "kubeconfig")
         assert f"make image IMAGE={ground.image} " in calls
         assert f"image.tar {ground.image}\nkind load" in calls
@@ -110,11 +112,11 @@ def test_the_endpoint_switches_its_containers_and_no_others(host, url):
 
     power.switch("one", "off")
     with (host / "halt").open("w"):  # The container takes until this is closed.
-        assert (power.is_on("one"), ask("GET", system).json()["PowerState"]) == (True, "PoweringOff")
-        with pytest.raises(RefusedError, match="502"):
+        assert (power.is_on("one"), http_request("GET", system).json()["PowerState"]) == (True, "PoweringOff")
+        with pytest.raises(HttpStatusError, match="502"):
             power.switch("one", "on")
     eventually(lambda: not power.is_on("one"), "it is off")
-    ask("POST", f"{system}/Actions/ComputerSystem.Reset", {"ResetType": "On"})
+    http_request("POST", f"{system}/Actions/ComputerSystem.Reset", {"ResetType": "On"})
     power.switch("one", "on")
     power.cut("two")
     for machine, command, said in (
@@ -122,7 +124,7 @@ def test_the_endpoint_switches_its_containers_and_no_others(host, url):
         ("one", "dance", '400 .*"on" or "off"'),
         ("homelab-e2e-control-plane", "off", "404 .*there is one, two"),
     ):
-        with pytest.raises(RefusedError, match=said):
+        with pytest.raises(HttpStatusError, match=said):
             power.switch(machine, command)
 
     assert (power.is_on("one"), power.is_on("two")) == (True, False)

@@ -4,14 +4,14 @@ from datetime import UTC, datetime, timedelta
 
 import asyncssh
 import pytest
-from grounds.installers import AUTOSCALER
-from grounds.machines import GROUP, switch_by_hand
-from grounds.pool import CLAIMS, JOBS, RECLAIMS, SLOTS
+from environments.installers import AUTOSCALER
+from environments.machines import GROUP, set_power_manually
+from environments.pool import CLAIMS, JOBS, RECLAIMS, SLOTS
 from installed.claims import claim_body
 
 from homelab_api import names
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
-from kube_sandbox.objects import condition_is, uid
+from kube_sandbox.apimachinery.objects import condition_is, uid
 
 # Every wait has the ground's patience as its limit, and says what it waited for.
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(0)]
@@ -21,7 +21,7 @@ IN_POOLS = f"--namespace={POOLS_NAMESPACE}"
 
 def test_an_install_leads_away_from_the_machines_and_switches_nothing(request, undeclared, product, cluster, machines):
     product.uninstall()
-    switch_by_hand(*machines, on=True)
+    set_power_manually(*machines, on=True)
 
     product.install()
 
@@ -34,7 +34,7 @@ def test_an_install_leads_away_from_the_machines_and_switches_nothing(request, u
         assert machine.is_on()
         assert undeclared.commands(machine) == []
         # `doctor` reports a node that has the label of a pool but no slot.
-        request.addfinalizer(machine.keep_manager_away)
+        request.addfinalizer(machine.add_pool_label)
         cluster.kubectl("label", "node", machine.node_name, f"{names.LABEL_GROUP}-")
     product.doctor()
 
@@ -42,16 +42,16 @@ def test_an_install_leads_away_from_the_machines_and_switches_nothing(request, u
 def test_running_machines_are_adopted_and_stay_on_until_they_are_given_back(undeclared, product, machines):
     pool = undeclared
     product.install()
-    switch_by_hand(*machines, on=True)
+    set_power_manually(*machines, on=True)
 
-    pool.declare_group(adoptRunningMachines=True)
+    pool.create_group(adoptRunningMachines=True)
     for machine in machines:
-        pool.declare(machine)
+        pool.define(machine)
 
     for machine in machines:
         assert pool.until_ready(machine)["spec"]["call"] == "Adopt"
         assert pool.commands(machine) == []
-        pool.unclaim(machine)
+        pool.delete_claim(machine)
     for machine in machines:
         pool.until_off(machine)
         assert pool.commands(machine) == ["off"]
@@ -60,11 +60,11 @@ def test_running_machines_are_adopted_and_stay_on_until_they_are_given_back(unde
 
 def test_declared_machines_stay_off_and_a_second_slot_for_one_is_refused(pool, product, cluster, machines):
     for machine in machines:
-        pool.declare(machine)
+        pool.define(machine)
 
     twin = pool.slot_body(machines[0])
     twin["metadata"]["name"] += "-twin"
-    assert machines[0].node_name in cluster.until("admission refuses", lambda: pool.refusal(SLOTS, twin))
+    assert machines[0].node_name in cluster.until("admission refuses", lambda: pool.dry_run_error(SLOTS, twin))
     cluster.until("the slots say off", lambda: {pool.phase(machine) for machine in machines} == {"off"})
     for machine in machines:
         assert (machine.is_on(), pool.claims(machine), pool.commands(machine)) == (False, [], [])
@@ -73,7 +73,7 @@ def test_declared_machines_stay_off_and_a_second_slot_for_one_is_refused(pool, p
 
 def test_pods_scale_the_pool_up_from_nothing_and_down_again(request, pool, product, workload, machines):
     for machine in machines:
-        pool.declare(machine)
+        pool.define(machine)
     request.addfinalizer(lambda: product.scale(AUTOSCALER, 0))
     product.scale(AUTOSCALER, 1)
 
@@ -90,8 +90,8 @@ def test_pods_scale_the_pool_up_from_nothing_and_down_again(request, pool, produ
 
 def test_a_manual_claim_has_a_driver_switch_its_machine_and_no_other(pool, product, machines):
     machine, other = machines
-    pool.declare(machine, driver=True)
-    pool.declare(other, driver=True)
+    pool.define(machine, driver=True)
+    pool.define(other, driver=True)
 
     product.command("claim", machine.name, IN_POOLS)
     assert pool.until_ready(machine)["spec"]["call"] == "Manual"
@@ -105,7 +105,7 @@ def test_a_manual_claim_has_a_driver_switch_its_machine_and_no_other(pool, produ
 
 def test_a_failing_boot_ends_its_claim_and_does_not_leave_the_machine_on(pool, cluster, machines):
     machine = machines[0]
-    pool.declare(machine, startupPodSpec=pool.script(machine, "on", code=1))
+    pool.define(machine, startupPodSpec=pool.script(machine, "on", code=1))
 
     pool.claim(machine)
 
@@ -118,13 +118,13 @@ def test_a_failing_boot_ends_its_claim_and_does_not_leave_the_machine_on(pool, c
 def test_a_wrong_image_is_named_at_once_and_the_machine_stays_off(pool, cluster, machines):
     machine = machines[0]
     image = "registry.invalid/mistyped:1"
-    pool.declare(machine, startupPodSpec=pool.script(machine, "on") | {"image": image})
+    pool.define(machine, startupPodSpec=pool.script(machine, "on") | {"image": image})
 
     pool.claim(machine)
 
     cluster.until("the claim names the image", lambda: image in str(pool.claims(machine)[0].get("status")))
     assert not pool.claims(machine, "failed"), "it was said only when the Job's time was over"
-    pool.unclaim(machine)
+    pool.delete_claim(machine)
     pool.until_off(machine)
     # A pod that is gone before the manager saw its end may have run after all: then one shutdown makes sure.
     assert pool.commands(machine) in ([], ["off"])
@@ -132,15 +132,15 @@ def test_a_wrong_image_is_named_at_once_and_the_machine_stays_off(pool, cluster,
 
 def test_a_drain_waits_until_the_budget_can_spare_the_pod(pool, product, cluster, workload, machines):
     machine, other = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
     pool.claim(machine)
     pool.until_ready(machine)
     workload.scale(1)
-    workload.protect()
+    workload.create_pdb()
     (pod,) = cluster.until("the pod runs", workload.running)
 
-    pool.unclaim(machine)
+    pool.delete_claim(machine)
 
     cluster.until("the drain is blocked", lambda: condition_is(pool.slot(machine), "DrainBlocked"))
     pool.claim(other)
@@ -149,7 +149,7 @@ def test_a_drain_waits_until_the_budget_can_spare_the_pod(pool, product, cluster
     assert machine.node()["spec"]["unschedulable"]
     assert (workload.running(), pool.commands(machine)) == ({pod: machine.node_name}, ["on"])
 
-    workload.ask_for(2)
+    workload.set_replicas(2)
 
     pool.until_off(machine)
     assert list(workload.running().values()) == [other.node_name]
@@ -159,15 +159,15 @@ def test_a_drain_waits_until_the_budget_can_spare_the_pod(pool, product, cluster
 
 def test_a_manager_killed_in_a_boot_and_in_a_shutdown_repeats_no_command(pool, product, cluster, machines):
     machine, other = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
 
     pool.claim(machine)
     cluster.until("the machine is told to start", lambda: pool.commands(machine))
     product.kill_manager()
     pool.until_ready(machine)
 
-    pool.unclaim(machine)
+    pool.delete_claim(machine)
     cluster.until("the machine is told to stop", lambda: "off" in pool.commands(machine))
     product.kill_manager()
     pool.until_off(machine)
@@ -177,8 +177,8 @@ def test_a_manager_killed_in_a_boot_and_in_a_shutdown_repeats_no_command(pool, p
 
 def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, product, cluster, power, machines):
     other, machine = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
     pool.claim(machine)
     before = uid(pool.until_ready(machine)), uid(machine.node())
 
@@ -186,7 +186,7 @@ def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, produ
 
     cluster.until("the claim says so", lambda: condition_is(pool.claims(machine)[0], "MachineObservedOff"))
     cluster.until("the slot is not ready", lambda: pool.phase(machine) == "booting")
-    switch_by_hand(machine, on=True)
+    set_power_manually(machine, on=True)
     assert (uid(pool.until_ready(machine)), uid(machine.node())) == before
     assert pool.commands(machine) == ["on"]
     product.doctor()
@@ -194,8 +194,8 @@ def test_a_power_cut_is_seen_and_a_machine_that_comes_back_serves_on(pool, produ
 
 def test_what_passes_while_admission_is_down_is_put_right_afterwards(request, pool, product, cluster, machines):
     machine, other = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
     request.addfinalizer(product.start_manager)
     product.scale(MANAGER, 0)
 
@@ -207,15 +207,17 @@ def test_what_passes_while_admission_is_down_is_put_right_afterwards(request, po
     assert [claim["status"]["reason"] for claim in pool.claims(machine, "failed")] == ["Superseded"]
     assert pool.commands(machine) == ["on"]
     third = claim_body("third", machine.name, group=GROUP)
-    assert owner["metadata"]["name"] in cluster.until("admission refuses again", lambda: pool.refusal(CLAIMS, third))
+    assert owner["metadata"]["name"] in cluster.until(
+        "admission refuses again", lambda: pool.dry_run_error(CLAIMS, third)
+    )
     product.doctor()
 
 
 def test_upgrade_and_rollback_change_the_build_and_power_nothing_on_or_off(pool, product, ground, machines):
     assert ground.upgrade_image, "set E2E_UPGRADE_IMAGE to a build with another version, or use -k 'not upgrade'"
     running, stopped = machines
-    pool.declare(running)
-    pool.declare(stopped)
+    pool.define(running)
+    pool.define(stopped)
     pool.claim(running)
     before = uid(pool.until_ready(running)), uid(running.node())
     original = product.running_version()
@@ -245,8 +247,8 @@ def window(opens_in_hours):
 
 def test_schedule_powers_a_machine_on_in_its_window_and_off_when_time_is_up(pool, product, cluster, machines):
     machine, other = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
     schedule = pool.create_schedule(machine, schedule=window(opens_in_hours=6))
     cluster.until(
         "the schedule is inactive", lambda: cluster.get(schedule).get("status", {}).get("phase") == "Inactive"
@@ -273,8 +275,8 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, product, po
     pool.create_secret("ssh", {"ssh-privatekey": client_key.export_private_key().decode()})
     ssh = {"host": machine.node_name, "port": 2222, "secretName": "ssh"}
     ssh["hostKey"] = host_key.export_public_key().decode().strip()
-    pool.declare(machine, power={"startup": {"wakeOnLan": power.wake_on_lan(machine.name)}, "shutdown": {"ssh": ssh}})
-    pool.declare(other)
+    pool.define(machine, power={"startup": {"wakeOnLan": power.wake_on_lan(machine.name)}, "shutdown": {"ssh": ssh}})
+    pool.define(other)
 
     pool.claim(machine)
     pool.until_ready(machine)
@@ -288,7 +290,7 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, product, po
     """)
     # A container can get another address at every start.
     pool.change(machine, power={"shutdown": {"ssh": {"host": machine.address()}}})
-    pool.unclaim(machine)
+    pool.delete_claim(machine)
     pool.until_off(machine)
     # The power endpoint took no part in the shutdown.
     assert (pool.commands(machine), pool.commands(other)) == (["on"], [])
@@ -299,7 +301,7 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, product, po
 @pytest.mark.kubelet
 def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(pool, product, cluster, workload, machines):
     machine = machines[0]
-    pool.declare(machine)
+    pool.define(machine)
     schedule = pool.create_schedule(machine, schedule=window(opens_in_hours=-1), killIfCommands=["comm:e2e-game"])
     pool.until_ready(machine)
     workload.scale(1)
@@ -328,8 +330,8 @@ def test_agent_daemonset_reclaims_a_machine_when_its_owner_starts_a_program(pool
 
 def test_an_uninstall_leaves_no_machine_on_and_nothing_behind(pool, product, cluster, machines):
     machine, other = machines
-    pool.declare(machine)
-    pool.declare(other)
+    pool.define(machine)
+    pool.define(other)
     pool.claim(machine)
     pool.until_ready(machine)
     assert machine.name in product.command("uninstall-check", code=1)

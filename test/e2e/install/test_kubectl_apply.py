@@ -4,7 +4,7 @@ import os
 
 import pytest
 import yaml
-from installed.world import ROOT, kubectl
+from installed.cluster import ROOT, kubectl
 
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.testing import running_api_server

@@ -6,7 +6,7 @@ import sys
 import tomllib
 
 import pytest
-from installed.world import ROOT, kubectl
+from installed.cluster import ROOT, kubectl
 
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.testing import running_api_server

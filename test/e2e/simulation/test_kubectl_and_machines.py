@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from homelab_simulation.machines.room import MachineRoom
+from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import MachineSpec
-from kube_sandbox.controlplane import ControlPlaneOptions
-from kube_sandbox.simulators import SimulatorOptions
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.testing.hosted import HostedControlPlane
-from kube_sandbox.timings import Timings
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

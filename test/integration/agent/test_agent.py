@@ -9,13 +9,11 @@ import uuid
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.reclaim.agent.api import Api
-from homelab_autoscaler.reclaim.agent.config_watch import ConfigWatch, WantedConfig
-from homelab_autoscaler.reclaim.agent.loop import Agent, AgentOptions
+from homelab_autoscaler.reclaim.agent.client import AgentClient, load_server_config
+from homelab_autoscaler.reclaim.agent.config import ConfigStore, ConfigWatcher
 from homelab_autoscaler.reclaim.agent.metrics import serve_metrics
-from homelab_autoscaler.reclaim.agent.server import find_server
-from homelab_autoscaler.reclaim.config_map import config_map_name
-from homelab_autoscaler.reclaim.patterns import CONFIG_KEY, render
+from homelab_autoscaler.reclaim.agent.runner import Agent, AgentOptions
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 MACHINE = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
@@ -52,7 +50,7 @@ def server(control_plane, namespace):
     allow(RBAC, "ClusterRole", user, ("nodes", ["get", "patch"]))
     allow(f"{RBAC}/namespaces/{namespace}", "Role", "agent", ("configmaps", ["get", "list", "watch"]))
     allow(f"{RBAC}/namespaces/default", "Role", user, ("events", ["create"]))
-    yield find_server(str(control_plane.kubeconfig_of(user)))
+    yield load_server_config(str(control_plane.kubeconfig_of(user)))
     for where, kind, what in made:
         client.delete(f"{where}/{kind}bindings/{what}")
         client.delete(f"{where}/{kind}s/{what}")
@@ -98,8 +96,8 @@ def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, name
     (tmp_path / name).symlink_to("/bin/sleep")
     alive = tmp_path / "alive"
     with running(server, AgentOptions(node, namespace, MACHINE, alive_file=alive)) as agent:
-        wants(render([name]))
-        control_plane.eventually(lambda: agent.lookout.source != "nothing", "it looks for the game")
+        wants(render_config([name]))
+        control_plane.eventually(lambda: agent.watcher.source != "nothing", "it looks for the game")
         assert names.ANNOTATION_RECLAIM_REQUESTED not in annotations()
         game = subprocess.Popen([tmp_path / name, "600"])
         try:
@@ -110,7 +108,7 @@ def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, name
         finally:
             game.kill()
             game.wait()
-        metrics = serve_metrics("127.0.0.1:0", agent.figures)
+        metrics = serve_metrics("127.0.0.1:0", agent.metric_values)
         with urllib.request.urlopen(f"http://127.0.0.1:{metrics.server_port}/metrics") as answer:
             assert b"homelab_agent_requests_total 1\n" in answer.read()
         metrics.shutdown()
@@ -122,23 +120,23 @@ def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, name
 
 def test_the_config_is_followed_and_what_went_unseen_is_noticed(control_plane, namespace, node, server, wants):
     seen = []
-    wanted = WantedConfig(namespace, node, seen.append)
+    wanted = ConfigStore(namespace, node, seen.append)
 
-    watch, stop = ConfigWatch(Api(server), wanted), threading.Event()
+    watch, stop = ConfigWatcher(AgentClient(server), wanted), threading.Event()
     following = threading.Thread(target=watch.run, args=(stop,), daemon=True)
 
     def says(*commands):
         control_plane.eventually(lambda: seen and seen[-1].commands == commands, f"it looks for {commands}")
 
-    wants(render(["hl-one"]))
-    api = Api(server)
-    wanted.read(api)
+    wants(render_config(["hl-one"]))
+    api = AgentClient(server)
+    wanted.refresh(api)
     api.close()
     says(b"hl-one")
     wants(None)
     following.start()  # as after a watch that broke
     says()
-    wants(render(["hl-two"]))
+    wants(render_config(["hl-two"]))
     says(b"hl-two")
     count = len(seen)
     wants("match_commands = [")
@@ -147,13 +145,13 @@ def test_the_config_is_followed_and_what_went_unseen_is_noticed(control_plane, n
     wants(None)
     says()
     stop.set()
-    watch.end()
+    watch.interrupt()
     following.join(30)
     assert not following.is_alive()
 
 
 def test_a_node_of_another_machine_gets_an_event_and_no_request(control_plane, namespace, node, server, wants):
-    wants(render(["argv:hl-elsewhere"]))
+    wants(render_config(["argv:hl-elsewhere"]))
     game = subprocess.Popen(["hl-elsewhere", "600"], executable="/bin/sleep")
     events = "/api/v1/namespaces/default/events"
     try:
@@ -176,7 +174,7 @@ def test_a_node_of_another_machine_gets_an_event_and_no_request(control_plane, n
 
 def test_a_defect_in_a_thread_ends_the_agent_instead_of_leaving_half_of_it(node, namespace, server, monkeypatch):
     agent = Agent(server, AgentOptions(node, namespace, MACHINE))
-    monkeypatch.setattr(agent.requester, "step", lambda: {}["a defect"])
+    monkeypatch.setattr(agent.annotator, "step", lambda: {}["a defect"])
     with pytest.raises(RuntimeError) as raised:
         agent.run()
     assert isinstance(raised.value.__cause__, KeyError)

@@ -8,9 +8,9 @@ from hypothesis import event, given, settings
 from hypothesis import strategies as st
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job, shutdown_job_name
-from homelab_autoscaler.lifecycle.power_command import PowerCommand, command
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_power_command
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name
+from homelab_autoscaler.power.request import Action
 
 JSON = {"content-type": "application/json"}
 JOBS = "/apis/batch/v1/namespaces/default/jobs"
@@ -208,8 +208,10 @@ def test_whatever_is_accepted_as_a_driver_can_be_created_as_a_job(api):
             return
         next(taken)
         slot = Node.from_json(accepted)
-        for kind, way in (("startup", Way.ON), ("shutdown", Way.OFF)):
-            job = build_job(shutdown_job_name(slot, 1), kind, slot, None, command(slot, way, "power"), OPTIONS)
+        for kind, way in (("startup", Action.ON), ("shutdown", Action.OFF)):
+            job = build_job(
+                shutdown_job_name(slot, 1), kind, slot, None, build_power_command(slot, way, "power"), OPTIONS
+            )
             status, answer = asked(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
             assert status == 201, answer
 

@@ -11,7 +11,7 @@ import yaml
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 SAMPLES = Path(__file__).resolve().parents[3] / "config" / "samples"
 

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.energy import app
+from homelab_autoscaler.cli.commands.energy import app
 
 
 def test_machines_pools_and_claims_are_told_as_tables_and_as_json(api, home, control_plane, namespace):

@@ -4,12 +4,12 @@ import re
 
 import pytest
 import yaml
-from pages import DOCS, blocks
+from doc_snippets import DOCS, code_blocks
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.power_command import steps
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.drivers import DRIVERS, driver_class
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.request import Action
 
 PAGES = sorted((DOCS / "power").glob("*.md"))
 NOT_RUN = {("proxmox.md", "pveum")}
@@ -17,7 +17,7 @@ NOT_RUN = {("proxmox.md", "pveum")}
 BLOCKS = [
     pytest.param(list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
     for page in PAGES
-    for number, text in enumerate(blocks(page, "yaml"))
+    for number, text in enumerate(code_blocks(page, "yaml"))
 ]
 
 
@@ -29,8 +29,8 @@ def test_a_slot_on_a_page_is_accepted_and_its_secrets_stand_beside_it(api, home,
     for slot in slots:
         created = api.create(home(Node), slot, dryRun="All", fieldValidation="Strict")
         power = Node.from_json(created).spec.power
-        for way in Way:
-            for step in steps(power, way):
+        for way in Action:
+            for step in driver_steps(power, way):
                 if step.driver in DRIVERS:
                     driver_class(step.driver).model.model_validate(step.settings)
                 named |= {name for _, name in step.secrets()}
@@ -41,7 +41,7 @@ def test_every_command_in_a_block_is_taken_by_a_test_or_its_page_says_that_it_is
     lines = [
         (page.name, line)
         for page in PAGES
-        for text in blocks(page, "", "sh", "bash", "console")
+        for text in code_blocks(page, "", "sh", "bash", "console")
         for line in text.splitlines()
     ]
     first = {(page, word) for page, line in lines for word in line.split()[:1]}

@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_api.v2alpha1 import Node
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO6n3BFXYGOkQGZ9dNWnYDbb1U2fvB1xN2Pz0r8MnJ6q"
 SSH = {"host": "10.0.0.31", "secretName": "key", "hostKey": KEY}

@@ -17,15 +17,14 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.claim.names import placeholder_id
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import NotFoundError
-from homelab_autoscaler.runtime.patch import MergePatch
 from homelab_autoscaler.runtime.testing import FakeClock
-from homelab_simulation.autoscaler.cloud import Cloud
-from homelab_simulation.autoscaler.generation import Generation
 from homelab_simulation.autoscaler.loop import Autoscaler
-from homelab_simulation.autoscaler.options import AutoscalerOptions, Times
-from kube_sandbox.scheduling.fit import choose, state_of
+from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
+from homelab_simulation.autoscaler.provider_client import ProviderClient
+from kube_sandbox.scheduling.fit import node_state, select_node
 
 
 class MemoryCluster:
@@ -43,7 +42,7 @@ class MemoryCluster:
     def pods(self):
         return list(self.pods_by_name.values())
 
-    def change_node(self, node, taints, *, unschedulable):
+    def update_node(self, node, taints, *, unschedulable):
         spec = {"taints": taints or None}
         if unschedulable is not None:
             spec["unschedulable"] = unschedulable
@@ -87,7 +86,7 @@ class Day:
         """A new process: everything it remembered is gone."""
         if changes:
             self.options = replace(self.options, **changes)
-        self.cloud = Cloud(self.channel, self.options)
+        self.cloud = ProviderClient(self.channel, self.options)
         self.autoscaler = Autoscaler(self.cluster, self.cloud, self.clock, self.options)
 
     # --- declaring ----------------------------------------------------------------------------------------------
@@ -146,7 +145,7 @@ class Day:
         """The operator and the machines, as far as time has come."""
         now = self.clock.monotonic()
         for claim in self.store.all(NodeClaim):
-            if claim.marked:
+            if claim.deleting:
                 self._go_down(claim, now)
             elif claim.phase == "failed" and claim.committed:
                 self._reverse(claim, now)
@@ -163,7 +162,7 @@ class Day:
             self.store.change(claim, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
             self._digest(claim, "failed")
         elif slot not in self.mute:
-            provider_id = self.provider_ids.get(slot, placeholder_id(claim))
+            provider_id = self.provider_ids.get(slot, claim_provider_id(claim))
             ready = "False" if slot in self.not_ready else "True"
             if not any(node.name == slot for node in self.store.all(CoreNode)):
                 self.node(slot, provider_id=provider_id, ready=ready, labels={names.LABEL_GROUP: claim.spec.group})
@@ -203,8 +202,8 @@ class Day:
                 own = [other for other in pods if other["spec"].get("nodeName") == node["metadata"]["name"]]
                 ready = any(c["type"] == "Ready" and c["status"] == "True" for c in node["status"]["conditions"])
                 if ready:
-                    states.append(state_of(node, own))
-            state, _why = choose(pod, states)
+                    states.append(node_state(node, own))
+            state, _why = select_node(pod, states)
             if state is None:
                 condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
                 pod["status"]["conditions"] = [condition]
@@ -226,7 +225,9 @@ class Day:
             if condition():
                 return
             self.tick()
-        raise AssertionError(f"it never happened; journal: {[(e.kind, e.about, e.text) for e in self.journal()[-20:]]}")
+        raise AssertionError(
+            f"it never happened; journal: {[(e.kind, e.subject, e.text) for e in self.journal()[-20:]]}"
+        )
 
     # --- looking ------------------------------------------------------------------------------------------------
 
@@ -256,7 +257,7 @@ def clock():
 
 @pytest.fixture
 def options():
-    times = Times(
+    times = AutoscalerDurations(
         scan_interval=20.0,
         scale_down_unneeded_time=200.0,
         scale_down_delay_after_add=200.0,

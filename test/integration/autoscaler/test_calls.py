@@ -9,8 +9,8 @@ from memory_store import Fault
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.runtime.errors import TransportError
-from homelab_simulation.autoscaler.cloud import CallError
-from homelab_simulation.autoscaler.generation import Generation
+from homelab_simulation.autoscaler.options import Generation
+from homelab_simulation.autoscaler.provider_client import CallError
 
 ALL_CALLS = {
     "Refresh": pb.RefreshRequest(),
@@ -99,7 +99,7 @@ def test_a_node_of_nobody_is_asked_about_again_and_again_and_answers_none(day):
     day.group(slots=1)
     day.node("control-plane", provider_id="k3s://control-plane")
     day.tick(loops=3)
-    asked = [call for call in day.calls("NodeGroupForNode") if call.about == "control-plane"]
+    asked = [call for call in day.calls("NodeGroupForNode") if call.subject == "control-plane"]
     assert len(asked) > 3
     assert {call.code for call in asked} == {"OK"}
     assert day.journal("NodeSkipped") == []
@@ -149,7 +149,7 @@ def test_a_refused_increase_backs_the_group_off_and_names_the_cause(day):
         Fault(
             verb="list",
             kind=NodeClaim,
-            meanwhile=lambda: day.store.put(
+            before=lambda: day.store.put(
                 NodeClaim.from_json(
                     {
                         "metadata": {"name": "by-hand", "namespace": "pool"},
@@ -163,7 +163,7 @@ def test_a_refused_increase_backs_the_group_off_and_names_the_cause(day):
     (failed,) = day.journal("FailedToScaleUp")
     assert "lab" in failed.text
     assert "maxSize is 1" in failed.text
-    assert day.autoscaler.memory.backed_off("lab", day.clock.monotonic())
+    assert day.autoscaler.memory.is_backed_off("lab", day.clock.monotonic())
 
 
 def test_an_error_text_names_the_group(day):
@@ -175,7 +175,7 @@ def test_an_error_text_names_the_group(day):
 def test_an_increase_whose_answer_comes_too_late_leaves_nothing_behind(day):
     day.group(slots=2)
     never = threading.Event()
-    day.store.faults.append(Fault(verb="create", kind=NodeClaim, meanwhile=lambda: never.wait(0.5)))
+    day.store.faults.append(Fault(verb="create", kind=NodeClaim, before=lambda: never.wait(0.5)))
     with pytest.raises(grpc.RpcError) as caught:
         day.cloud._stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=0.2)
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED

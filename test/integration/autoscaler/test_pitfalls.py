@@ -11,8 +11,8 @@ from homelab_api.core import CoreNode
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime.errors import TransportError
-from homelab_simulation.autoscaler.cloud import CallError, fake_node
-from homelab_simulation.autoscaler.generation import Generation
+from homelab_simulation.autoscaler.options import Generation
+from homelab_simulation.autoscaler.provider_client import CallError, fake_node
 
 
 @pytest.mark.slow
@@ -193,7 +193,7 @@ def test_pitfall_15_machines_that_nobody_wants_do_not_count_against_the_pool(day
     for number in range(2):
         day.node(f"lab-{number}", ready="Unknown", labels={names.LABEL_GROUP: "lab"})
     day.tick()
-    assert day.autoscaler.scene.group_of_node == {}
+    assert day.autoscaler.snapshot.group_of_node == {}
 
 
 def test_pitfall_16_every_group_always_has_a_template(day, every_generation):
@@ -303,7 +303,7 @@ def test_two_providers_racing_never_double_a_slot(day, clock):
             thread.start()
         for thread in threads:
             thread.join(20)
-    slots = [claim.slot_name for claim in day.claims() if claim.live]
+    slots = [claim.slot_name for claim in day.claims() if claim.active]
     assert len(slots) == len(set(slots)) == 2 * sum(outcomes)
     assert any(outcomes)
     assert len(day.store.all(Node)) == 4

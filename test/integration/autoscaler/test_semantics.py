@@ -9,8 +9,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.claim.names import placeholder_id
-from homelab_simulation.autoscaler.generation import Generation
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_simulation.autoscaler.options import Generation
 
 NEW = [Generation.V1_35, Generation.V1_36]
 
@@ -106,7 +106,7 @@ def test_4_2_each_boot_of_a_slot_has_an_id_of_its_own(day):
         name = day.pod()
         day.until(day.running)
         (claim,) = day.claims()
-        seen.add(placeholder_id(claim))
+        seen.add(claim_provider_id(claim))
         del day.cluster.pods_by_name[name]
         day.until(lambda: not day.claims())
     assert len(seen) == 2
@@ -143,7 +143,7 @@ def test_4_3_one_failed_boot_of_several_shrinks_the_request_and_backs_the_group_
     assert failure.about == "a"
     assert "StartupJobFailed" in failure.text
     assert "slot a-0" in failure.text
-    assert day.autoscaler.memory.backed_off("a", day.clock.monotonic())
+    assert day.autoscaler.memory.is_backed_off("a", day.clock.monotonic())
     assert day.autoscaler.memory.requests["a"].increase == 2
 
 
@@ -223,7 +223,7 @@ def test_4_6_a_deletion_that_outlasts_the_autoscalers_memory_is_asked_for_again_
     day.off_time = 3600.0
     slot = day.cluster.pods_by_name[gone]["spec"]["nodeName"]
     del day.cluster.pods_by_name[gone]
-    day.until(lambda: len([call for call in day.calls("NodeGroupDeleteNodes") if slot in call.about]) >= 2)
+    day.until(lambda: len([call for call in day.calls("NodeGroupDeleteNodes") if slot in call.subject]) >= 2)
     assert {call.code for call in day.calls("NodeGroupDeleteNodes")} == {"OK"}
     assert day.cloud.target_size("lab") == 1
     assert day.running() == [kept]
@@ -250,7 +250,7 @@ def test_4_7_the_group_of_a_node_stays_until_the_node_is_gone(day, every_generat
     day.until(lambda: day.journal("ScaleDownStarted"))
     while day.ready_nodes():
         node = next(n for n in day.cluster.nodes() if n["metadata"]["name"] == "lab-0")
-        day.cloud._group_of.clear()
+        day.cloud._group_by_node.clear()
         assert day.cloud.group_of(node).id == "lab"
         day.tick()
 

@@ -1,5 +1,5 @@
 import pytest
-from installed.world import InstalledWorld
+from installed.cluster import InstalledCluster
 
 from homelab_api import names
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
@@ -8,14 +8,14 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory):
     """An installation on a control plane that authorises; no manager runs yet."""
-    with InstalledWorld(tmp_path_factory.mktemp("installed")) as world:
+    with InstalledCluster(tmp_path_factory.mktemp("installed")) as world:
         yield world
 
 
 @pytest.fixture
 def inspected(tmp_path):
     """The same on the embedded control plane, which tells what it decided and can be made to fail."""
-    with InstalledWorld(tmp_path, inspected=True) as world:
+    with InstalledCluster(tmp_path, inspected=True) as world:
         yield world
 
 
@@ -41,4 +41,4 @@ def person(installed):
     installed.kubectl(
         "create", "rolebinding", "reclaims", f"--namespace={POOLS_NAMESPACE}", "--user=person", "--role=reclaims"
     )
-    return installed.acting_as("person")
+    return installed.client_for("person")

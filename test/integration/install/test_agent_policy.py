@@ -9,18 +9,18 @@ import json
 
 import pytest
 import yaml
-from installed.world import ROOT, kubectl
-from wire import Wire
+from installed.cluster import ROOT, kubectl
+from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
-from homelab_autoscaler.install.agent import ANNOTATIONS, POLICY, agent_objects
-from homelab_autoscaler.install.roles import AGENT, Place
+from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME, agent_objects
+from homelab_autoscaler.install.roles import AGENT, InstallNamespaces
 from homelab_autoscaler.runtime.testing import eventually
 
 OWN, OTHER = "agent-desk", "agent-rack"
 ACCOUNT = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/serviceaccounts/{AGENT}"
 USER = f"system:serviceaccount:{names.AGENT_NAMESPACE}:{AGENT}"
-REQUEST = {"metadata": {"annotations": dict.fromkeys(ANNOTATIONS, "true")}}
+REQUEST = {"metadata": {"annotations": dict.fromkeys(AGENT_ANNOTATIONS, "true")}}
 PATCHES = {
     "merge": "application/merge-patch+json",
     "strategic": "application/strategic-merge-patch+json",
@@ -37,7 +37,7 @@ def node(name):
 
 @pytest.fixture(scope="module")
 def wire(control_plane):
-    return Wire(control_plane.kubeconfig)
+    return RawHttpClient(control_plane.kubeconfig)
 
 
 @pytest.fixture(scope="module")
@@ -53,7 +53,7 @@ def agents(control_plane, admin, wire):
     for name in (OWN, OTHER):
         admin.delete(f"/api/v1/nodes/{name}")
     # Not the namespace: nobody empties it here.
-    for body in agent_objects(Place()):
+    for body in agent_objects(InstallNamespaces()):
         if body["kind"].startswith("ValidatingAdmissionPolicy"):
             kubectl("delete", body["kind"].lower(), body["metadata"]["name"], kubeconfig=kubeconfig)
 
@@ -101,7 +101,7 @@ def acting(wire, form, name, change, acting_as=None, subresource="", **query):
 
 def refused_by_policy(answer):
     status, body = answer
-    return (status, f"ValidatingAdmissionPolicy '{POLICY}'" in body.get("message", "")) == (403, True)
+    return (status, f"ValidatingAdmissionPolicy '{AGENT_POLICY_NAME}'" in body.get("message", "")) == (403, True)
 
 
 @pytest.mark.requirement("RECLAIM-15")
@@ -109,9 +109,9 @@ def refused_by_policy(answer):
 def test_an_agent_asks_for_its_own_machine(agents, admin, wire, form):
     status, answer = acting(wire, form, OWN, REQUEST)
     assert status == 200, answer
-    kept = {key: value for key, value in answer["metadata"]["annotations"].items() if key not in ANNOTATIONS}
+    kept = {key: value for key, value in answer["metadata"]["annotations"].items() if key not in AGENT_ANNOTATIONS}
     assert kept == {"kept": "yes"}
-    admin.patch(f"/api/v1/nodes/{OWN}", {"metadata": {"annotations": dict.fromkeys(ANNOTATIONS)}})
+    admin.patch(f"/api/v1/nodes/{OWN}", {"metadata": {"annotations": dict.fromkeys(AGENT_ANNOTATIONS)}})
 
 
 @pytest.mark.requirement("RECLAIM-15", "FIELD-180", "FIELD-187")
@@ -128,7 +128,7 @@ def test_an_agent_asks_for_no_other_machine(agents, admin, wire, form):
     [
         {"metadata": {"annotations": {"other": "x"}}},
         {"metadata": {"annotations": {"kept": "no"}}},
-        {"metadata": {"annotations": {f"{ANNOTATIONS[0]}-too": "true"}}},
+        {"metadata": {"annotations": {f"{AGENT_ANNOTATIONS[0]}-too": "true"}}},
         {"metadata": {"labels": {"room": "hall"}}},
         {"metadata": {"finalizers": ["example.dev/stay"]}},
         {"spec": {"unschedulable": True}},
@@ -143,7 +143,7 @@ def test_an_agent_changes_nothing_else_of_its_node_even_beside_a_request(agents,
 def test_an_agent_takes_no_annotation_away_but_its_own(agents, wire):
     assert refused_by_policy(acting(wire, "merge", OWN, {"metadata": {"annotations": None}}))
     assert refused_by_policy(acting(wire, "merge", OWN, {"metadata": {"annotations": {"kept": None}}}))
-    assert acting(wire, "merge", OWN, {"metadata": {"annotations": {ANNOTATIONS[0]: None}}})[0] == 200
+    assert acting(wire, "merge", OWN, {"metadata": {"annotations": {AGENT_ANNOTATIONS[0]: None}}})[0] == 200
 
 
 def test_an_agent_reports_no_status_and_makes_and_deletes_no_node(agents, wire):
@@ -191,6 +191,6 @@ def test_the_token_of_an_agents_pod_is_one_for_its_node(agents, admin, wire):
 
 def test_the_variant_for_older_kernels_is_what_the_command_prints():
     printed = kubectl("kustomize", str(ROOT / "config" / "agent-older-kernels")).stdout
-    wanted = agent_objects(Place(), older_kernels=True)
+    wanted = agent_objects(InstallNamespaces(), older_kernels=True)
     key = lambda body: (body["kind"], body["metadata"].get("namespace", ""), body["metadata"]["name"])  # noqa: E731
     assert sorted(yaml.safe_load_all(printed), key=key) == sorted(wanted, key=key)

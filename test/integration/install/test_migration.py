@@ -5,10 +5,10 @@ import yaml
 from typer.testing import CliRunner
 
 from homelab_api.crd import definitions
-from homelab_autoscaler.cli.manifests import app
+from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.install.migrate import OLD_VERSION
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.testing.control_plane import control_plane as running_control_plane
+from kube_sandbox.testing.backends import control_plane_from_env as running_control_plane
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 OURS = "/apis/infra.homecluster.dev"

@@ -4,7 +4,7 @@ import json
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from served import inbox
+from http_helpers import notification_receiver
 
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 
@@ -38,7 +38,7 @@ def test_a_running_manager_tells_who_needs_a_person_and_keeps_the_url_to_itself(
             heard.append((notice["reason"], notice["slot"] or notice["message"].split(" of ")[1].split(" is ")[0]))
         return wanted <= set(heard)
 
-    with inbox() as box:
+    with notification_receiver() as box:
         (tmp_path / "url").write_text(box.url)
         flags = [f"--notify-url-file={tmp_path}/url", "--max-attempts=1", "--log-level=debug"]
         with installed.manager(*flags, *ending_soon(tmp_path)):
@@ -46,5 +46,5 @@ def test_a_running_manager_tells_who_needs_a_person_and_keeps_the_url_to_itself(
             pool.claim(dead)
             pool.until("all is told", all_is_told, 200)
     assert len(heard) == len(set(heard))
-    assert "notice sent" in installed.log()
+    assert "notification sent" in installed.log()
     assert "s3cret" not in installed.log() + installed.kubectl("get", "events", "-A", "-o", "json").stdout

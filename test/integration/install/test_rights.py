@@ -1,7 +1,7 @@
 """The shipped roles, judged by a whole manager that lives under them through everything it ever does."""
 
 import pytest
-from installed.world import MANAGER_USER, OWN, RESTRICTED, ROOT
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, PersistentVolumeClaim, Pod, Secret, VolumeAttachment
@@ -9,22 +9,22 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.fivespot.v1alpha1 import MachinePhase, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
-from homelab_autoscaler.claim.names import claim_name_of
-from homelab_autoscaler.install.rights import RIGHTS, Scope
+from homelab_autoscaler.claim.names import next_claim_name
+from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.reclaim.projection import config_map_name
+from homelab_autoscaler.reclaim.agent_config import config_map_name
 from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from kube_sandbox.apiserver import Fault
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 NAMESPACES = {
-    Scope.POOLS: POOLS_NAMESPACE,
-    Scope.OWN: OWN,
-    Scope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
-    Scope.NODE_EVENTS: "default",
-    Scope.AGENTS: names.AGENT_NAMESPACE,
+    PermissionScope.POOLS: POOLS_NAMESPACE,
+    PermissionScope.MANAGER: OPERATOR_NAMESPACE,
+    PermissionScope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
+    PermissionScope.NODE_EVENTS: "default",
+    PermissionScope.AGENTS: names.AGENT_NAMESPACE,
 }
 
 
@@ -39,13 +39,13 @@ def missing(client, kind, name, namespace=POOLS_NAMESPACE):
 def unused(decisions):
     """Verbs of the inventory that no request needed, as `scope: verb resource (name)`."""
     found = []
-    for right in RIGHTS:
+    for right in MANAGER_PERMISSIONS:
         for verb in right.verbs:
             for name in right.names or ("",):
                 used = any(
                     (asked.verb, asked.group, asked.resource) == (verb, right.group, right.resource)
                     and name in ("", asked.name)
-                    and (right.scope is Scope.CLUSTER or asked.namespace == NAMESPACES[right.scope])
+                    and (right.scope is PermissionScope.CLUSTER or asked.namespace == NAMESPACES[right.scope])
                     for asked in decisions
                 )
                 if not used:
@@ -55,7 +55,7 @@ def unused(decisions):
 
 def foreign_job(installed, name):
     """A Job that has the name of the manager's next one and is somebody else's; it does not run yet."""
-    container = {"name": "c", "image": "local", "command": ["true"], "securityContext": RESTRICTED}
+    container = {"name": "c", "image": "local", "command": ["true"], "securityContext": RESTRICTED_SECURITY_CONTEXT}
     pod = {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}], "containers": [container]}
     body = {"metadata": {"name": name}, "spec": {"suspend": True, "template": {"spec": pod}}}
     installed.client.create_json(Job, body, POOLS_NAMESPACE)
@@ -175,7 +175,7 @@ def test_a_manager_is_refused_nothing_under_its_roles_and_uses_every_right_in_th
     # Long enough for one pass to ask for evictions: the start of a drain is written in whole seconds.
     pool.create_group(drain={"timeout": "5s", "force": True})
     machine = inspected.machine(pool, announce_shutdown=True, stop_seconds=0.5)
-    foreign = f"{claim_name_of(pool.slot(machine))}-startup"
+    foreign = f"{next_claim_name(pool.slot(machine))}-startup"
     foreign_job(inspected, foreign)
     with inspected.manager(), inspected.autoscaler() as channel:
         autoscaler = pb_grpc.CloudProviderStub(channel)
@@ -184,7 +184,7 @@ def test_a_manager_is_refused_nothing_under_its_roles_and_uses_every_right_in_th
         pool.until("the foreign Job is complained about again", lambda: taken_events(inspected) > 1)
         inspected.client.patch(Job, foreign, POOLS_NAMESPACE, MergePatch({"spec": {"suspend": False}}))
         pool.until("it says that pods are refused", lambda: any("no pods" in text for text in refused(pool)))
-        inspected.mend_faults()
+        inspected.clear_faults()
         follow_a_clock(inspected, pool)
         ask_in_vain(inspected, pool)
         pool.until("on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
@@ -203,17 +203,17 @@ def test_a_manager_is_refused_nothing_under_its_roles_and_uses_every_right_in_th
             "--clusterrole=homelab-autoscaler-owner",
         )  # fmt: skip
         autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
-        pool.until("on again", lambda: [claim.phase for claim in pool.claims() if claim.live] == ["ready"])
+        pool.until("on again", lambda: [claim.phase for claim in pool.claims() if claim.active] == ["ready"])
         is_said_to_sleep(inspected, pool, node.name)
         give_back_to_its_owner(inspected, pool, machine, node.name)
         reclaim = {"metadata": {"name": machine}, "spec": {"slotRef": {"name": machine}, "source": "Manual"}}
-        inspected.acting_as("owner").create_json(NodeReclaim, reclaim, POOLS_NAMESPACE)
+        inspected.client_for("owner").create_json(NodeReclaim, reclaim, POOLS_NAMESPACE)
         inspected.client.delete(Node, machine, POOLS_NAMESPACE)
         pool.until("the reclaim ended with its slot", lambda: missing(inspected.client, NodeReclaim, machine))
     # An API server that streams no lists, as older ones do, for the one kind that is listed nowhere else.
     inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
     # A new authority, and new names: both certificates are made anew and stored over the old ones.
-    inspected.client.delete(Secret, "homelab-autoscaler-grpc-ca", OWN)
+    inspected.client.delete(Secret, "homelab-autoscaler-grpc-ca", OPERATOR_NAMESPACE)
     with inspected.manager("--webhook-host=admission.example"), inspected.autoscaler():
         pass
 

@@ -6,14 +6,14 @@ import sys
 from pathlib import Path
 
 import pytest
-from installed.world import ROOT, kubectl
+from installed.cluster import ROOT, kubectl
 from typer.testing import CliRunner
 
 from homelab_api import names
-from homelab_autoscaler.cli.manifests import app
-from homelab_autoscaler.install.agent import ANNOTATIONS
+from homelab_autoscaler.cli.commands.manifests import app
+from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS
 from homelab_autoscaler.install.roles import AGENT
-from kube_sandbox.testing.control_plane import control_plane as started
+from kube_sandbox.testing.backends import control_plane_from_env as started
 
 KINDS = (
     "namespaces,clusterroles,clusterrolebindings,roles,rolebindings,"
@@ -49,14 +49,14 @@ def test_the_teardown_leaves_no_trace_and_forgets_no_owner_unless_told(cluster):
     admin.create(f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/configmaps", config)
     marks = {
         "labels": {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED},
-        "annotations": dict.fromkeys(ANNOTATIONS, "true"),
+        "annotations": dict.fromkeys(AGENT_ANNOTATIONS, "true"),
     }
     admin.patch(f"/api/v1/nodes/{node}", {"metadata": marks})
 
     assert f"no manager has taken that down: {node} " in torn_down(kubeconfig)
     kept = admin.get(f"/api/v1/nodes/{node}")["metadata"]
     assert names.LABEL_RECLAIM_AGENT not in kept["labels"]
-    assert set(ANNOTATIONS) <= kept["annotations"].keys()
+    assert set(AGENT_ANNOTATIONS) <= kept["annotations"].keys()
     left = kubectl(
         "get", KINDS, "-A", f"--selector=app.kubernetes.io/component={AGENT}", "--output=name", kubeconfig=kubeconfig
     )
@@ -64,4 +64,4 @@ def test_the_teardown_leaves_no_trace_and_forgets_no_owner_unless_told(cluster):
     assert [name for name in left.stdout.split() if not name.endswith("/<unknown>")] == []
 
     torn_down(kubeconfig, "--with-requests")
-    assert not set(ANNOTATIONS) & (admin.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}).keys()
+    assert not set(AGENT_ANNOTATIONS) & (admin.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}).keys()

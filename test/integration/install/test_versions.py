@@ -6,20 +6,20 @@ import sys
 
 import pytest
 import yaml
-from installed.charted import ChartedWorld
-from installed.older import older_definitions
-from installed.world import OWN, ROOT
-from pages import DOCS, blocks
+from doc_snippets import DOCS, code_blocks
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.helm import HelmCluster
+from installed.old_crds import previous_release_crds
 
 from homelab_api import names
 from homelab_api.core import Job, Lease, Pod
-from homelab_api.revision import SCHEMA
+from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.failure import CommandError
-from homelab_autoscaler.cli.kinds import CustomResourceDefinition
-from homelab_autoscaler.cli.schema_guard import SchemaGuard
-from homelab_autoscaler.cli.uninstall_check import uninstall_check
-from homelab_autoscaler.install.rights import LEASE
+from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
+from homelab_autoscaler.cli.commands.uninstall_check import uninstall_check
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.manager.preflight import SchemaGuard
+from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
 
@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 
 @pytest.fixture
 def world(tmp_path):
-    with ChartedWorld(tmp_path) as found:
+    with HelmCluster(tmp_path) as found:
         found.kubectl("apply", "-k", str(ROOT / "config/default"))
         found.kubectl("wait", "crd", "--all", "--for=condition=Established", "--timeout=80s")
         found.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
@@ -41,13 +41,19 @@ def number(world, said):
 
 
 def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
-    guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), every=0.01)
-    for said in (None, "new", str(SCHEMA - 1)):
+    guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), interval=0.01)
+    for said in (None, "new", str(SCHEMA_REVISION - 1)):
         number(world, said)
-        with pytest.raises(CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA}.* manifests crds"):
+        with pytest.raises(
+            CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA_REVISION}.* manifests crds"
+        ):
             guard.run(StopSignal())
 
-    flags = [f"--kubeconfig={world.kubeconfig}", f"--namespace={POOLS_NAMESPACE}", f"--own-namespace={OWN}"]
+    flags = [
+        f"--kubeconfig={world.kubeconfig}",
+        f"--namespace={POOLS_NAMESPACE}",
+        f"--own-namespace={OPERATOR_NAMESPACE}",
+    ]
     flags += [
         "--page-address=",
         "--health-address=",
@@ -59,16 +65,16 @@ def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
     command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]
     done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
     assert (done.returncode, "does not lead" in done.stderr) == (1, True), done.stderr
-    assert not world.client.list(Lease, OWN).items
+    assert not world.client.list(Lease, OPERATOR_NAMESPACE).items
 
-    number(world, str(SCHEMA + 1))
+    number(world, str(SCHEMA_REVISION + 1))
     held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
-    world.client.create_json(Lease, {"metadata": {"name": LEASE}, "spec": held}, OWN)
+    world.client.create_json(Lease, {"metadata": {"name": LEADER_LEASE}, "spec": held}, OPERATOR_NAMESPACE)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as standby:
         try:
             assert any("starting" in line for line in standby.stdout)
-            number(world, str(SCHEMA - 1))
-            world.client.delete(Lease, LEASE, OWN)
+            number(world, str(SCHEMA_REVISION - 1))
+            world.client.delete(Lease, LEADER_LEASE, OPERATOR_NAMESPACE)
             said, _ = standby.communicate(timeout=120)
         finally:
             standby.kill()
@@ -80,9 +86,9 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
     pool = world.pool()
     power = pool.slot("rack-1").spec.power
     older = shutil.copytree(ROOT / "config", tmp_path / "older" / "config")
-    (older / "crd/all.yaml").write_text(yaml.dump_all(older_definitions(), Dumper=yaml.CSafeDumper))
+    (older / "crd/all.yaml").write_text(yaml.dump_all(previous_release_crds(), Dumper=yaml.CSafeDumper))
     (older / "crd/kustomization.yaml").write_text("resources: [all.yaml]")
-    (way_back,) = (text for text in blocks("upgrade.md", "sh") if "crd$" in text)
+    (way_back,) = (text for text in code_blocks("upgrade.md", "sh") if "crd$" in text)
     world.shell(way_back, older.parent)
     SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
     held = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
@@ -117,8 +123,8 @@ def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_j
     pod["containers"][0]["securityContext"] = {**context, "seccompProfile": {"type": "RuntimeDefault"}}
     client.create_json(Pod, {"metadata": kept, "spec": pod}, POOLS_NAMESPACE)
 
-    world.shell(next(text for text in blocks("operations.md", "sh") if "freeze=" in text))
+    world.shell(next(text for text in code_blocks("operations.md", "sh") if "freeze=" in text))
 
     assert [job.name for job in client.list(Job, POOLS_NAMESPACE).items] == ["theirs"]
-    assert client.get(Pod, "kept", POOLS_NAMESPACE).marked
+    assert client.get(Pod, "kept", POOLS_NAMESPACE).deleting
     assert names.ANNOTATION_FREEZE in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations

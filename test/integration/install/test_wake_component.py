@@ -4,10 +4,10 @@ import os
 
 import pytest
 import yaml
-from installed.world import ROOT, kubectl
+from installed.cluster import ROOT, kubectl
 
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place
-from homelab_autoscaler.install.wake import wake_objects
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 
 @pytest.fixture(scope="module")
@@ -26,7 +26,7 @@ def overlay(tmp_path_factory):
 
 
 def test_it_brings_what_the_command_prints(overlay):
-    for body in wake_objects(Place()):
+    for body in wake_on_lan_objects(InstallNamespaces()):
         assert overlay[body["kind"], body["metadata"]["name"]] == body
 
 

@@ -4,12 +4,12 @@ import socket
 
 import pytest
 import yaml
-from installed.world import OWN, InstalledWorld
+from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place
-from homelab_autoscaler.install.wake import wake_objects
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 MAC = "52:54:00:12:34:56"
@@ -18,10 +18,10 @@ MAC = "52:54:00:12:34:56"
 @pytest.fixture
 def world(tmp_path):
     # The embedded control plane alone has controllers that act under their own names, as the policies demand.
-    with InstalledWorld(tmp_path, inspected=True) as world:
-        world.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(wake_objects(Place())))
+    with InstalledCluster(tmp_path, inspected=True) as world:
+        world.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(wake_on_lan_objects(InstallNamespaces())))
         # The manager's pod here has this image, and the policy finds it where an install has it.
-        world.kubectl("set", "image", f"deployment/{MANAGER}", "manager=local", f"--namespace={OWN}")
+        world.kubectl("set", "image", f"deployment/{MANAGER}", "manager=local", f"--namespace={OPERATOR_NAMESPACE}")
         yield world
 
 
@@ -42,7 +42,7 @@ def test_a_claim_wakes_its_machine_and_the_slot_remembers_where_it_was(world):
         assert job.spec.template["spec"]["hostNetwork"] is True
         pool.until("the Job has ended", lambda: world.client.get(Job, job.name, POOLS_NAMESPACE).status.succeeded == 1)
         pool.until("it is remembered", lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_ADDRESS))
-        pool.unclaim(claim)
+        pool.delete_claim(claim)
         pool.until("the machine is off", lambda: pool.phase(claim) in {"completed", "gone"})
         # The first one is the button, which plays the network card.
         assert world.commands(machine) == ["on", "off"]

@@ -4,20 +4,26 @@ import shutil
 
 import pytest
 import yaml
-from installed.world import OWN, ROOT, InstalledWorld
-from pages import blocks, commands
+from doc_snippets import code_blocks, documented_commands
+from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
 
 from homelab_api import names
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
-from homelab_autoscaler.install.wake import CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS
+from homelab_autoscaler.install.wake_on_lan import (
+    CONNECTIONS_POLICY,
+    POOL_PODS_POLICY,
+    WAKE_IMAGE_POLICY,
+    WAKE_JOBS_POLICY,
+    WAKE_PODS_POLICY,
+)
 
-POLICIES = {CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS}
+POLICIES = {CONNECTIONS_POLICY, POOL_PODS_POLICY, WAKE_IMAGE_POLICY, WAKE_JOBS_POLICY, WAKE_PODS_POLICY}
 
 
 def installed(world):
     """The component's policies that are bound, the level of the pools' namespace, and whether the manager is told."""
     kinds = "validatingadmissionpolicybindings,namespaces,deployments"
-    items = yaml.safe_load(world.kubectl("get", kinds, "-n", OWN, "-o", "json").stdout)["items"]
+    items = yaml.safe_load(world.kubectl("get", kinds, "-n", OPERATOR_NAMESPACE, "-o", "json").stdout)["items"]
     found = {body["metadata"]["name"]: body for body in items}
     level = found[POOLS_NAMESPACE]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]
     flags = found[MANAGER]["spec"]["template"]["spec"]["containers"][0]["args"]
@@ -26,12 +32,12 @@ def installed(world):
 
 @pytest.mark.slow
 def test_the_component_is_added_and_taken_off_as_the_pages_say(tmp_path):
-    apply, label = commands("power/wake-on-lan.md", "kubectl")
-    (take_off,) = blocks("power/pod-networks.md", "", "sh")
-    assert all(line in take_off for line in commands("power/pod-networks.md", "kubectl"))
+    apply, label = documented_commands("power/wake-on-lan.md", "kubectl")
+    (take_off,) = code_blocks("power/pod-networks.md", "", "sh")
+    assert all(line in take_off for line in documented_commands("power/pod-networks.md", "kubectl"))
     file = shutil.copytree(ROOT / "config", tmp_path / "config") / "default" / "kustomization.yaml"
     without = file.read_text()
-    with InstalledWorld(tmp_path) as world:
+    with InstalledCluster(tmp_path) as world:
         component = "  - ../components/wake-on-lan"
         file.write_text(without.replace("# components:", "components:").replace(f"# {component}", component))
         world.shell(apply, tmp_path)
@@ -43,4 +49,4 @@ def test_the_component_is_added_and_taken_off_as_the_pages_say(tmp_path):
 
         file.write_text(without)
         world.shell(take_off, tmp_path)
-        assert installed(world) == ({WAKE_IMAGE}, "restricted", False)
+        assert installed(world) == ({WAKE_IMAGE_POLICY}, "restricted", False)

@@ -10,16 +10,23 @@ import re
 
 import pytest
 import yaml
-from installed.world import kubectl
-from lab.objects import Builders
-from wire import Wire
+from harness.builders import Builders
+from installed.cluster import kubectl
+from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import MANAGER, Place
-from homelab_autoscaler.install.wake import CONNECTIONS, PODS, WAKE_IMAGE, WAKE_JOBS, WAKE_PODS, wake_objects
-from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job
-from homelab_autoscaler.lifecycle.power_command import card_command, command
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
+from homelab_autoscaler.install.wake_on_lan import (
+    CONNECTIONS_POLICY,
+    POOL_PODS_POLICY,
+    WAKE_IMAGE_POLICY,
+    WAKE_JOBS_POLICY,
+    WAKE_PODS_POLICY,
+    wake_on_lan_objects,
+)
+from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_command
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
+from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime.testing import eventually
 
 OWN, POOLS = "wake-system", "wake-pools"
@@ -51,20 +58,20 @@ def deployment(image=IMAGE, *flags):
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": MANAGER}, "spec": spec}
 
 
-def job(name="wake", way=Way.ON):
+def job(name="wake", way=Action.ON):
     """What the manager makes for a slot whose machine is woken by a packet with a password."""
     wake = {"mac": "52:54:00:12:34:56", "secureOnSecretName": "rack-1"}
     power = {"startup": {"wakeOnLan": wake}, "shutdown": {"ssh": {"host": "10.0.0.31", "secretName": "root"}}}
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    kind = {Way.ON: "startup", Way.OFF: "shutdown", Way.ASK: "probe"}[way]
-    runs = card_command(slot, IMAGE) if way is Way.ASK else command(slot, way, IMAGE)
+    kind = {Action.ON: "startup", Action.OFF: "shutdown", Action.QUERY: "probe"}[way]
+    runs = build_mac_lookup_command(slot, IMAGE) if way is Action.QUERY else build_power_command(slot, way, IMAGE)
     body = build_job(name, kind, slot, Builders.claim(), runs, JobOptions())
     body["metadata"]["namespace"] = POOLS
     del body["metadata"]["ownerReferences"]
     return body
 
 
-def pod(name="wake-x7k2p", way=Way.ON):
+def pod(name="wake-x7k2p", way=Action.ON):
     """What the Job controller makes of it."""
     template = copy.deepcopy(job(way=way)["spec"]["template"])
     owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "wake", "uid": "u", "controller": True}
@@ -89,7 +96,7 @@ def changed(body, path, value):
 
 @pytest.fixture(scope="module")
 def wire(control_plane):
-    return Wire(control_plane.kubeconfig)
+    return RawHttpClient(control_plane.kubeconfig)
 
 
 @pytest.fixture(scope="module")
@@ -108,7 +115,7 @@ def send(wire):
 def installed(control_plane, send):
     """The policies for a namespace of pools; tests begin when the API server applies each of them."""
     kubeconfig = str(control_plane.kubeconfig)
-    objects = wake_objects(Place(own=OWN), [POOLS])
+    objects = wake_on_lan_objects(InstallNamespaces(manager=OWN), [POOLS])
     # Applied, not created: a worker that comes back to this module finds the namespaces of its first visit.
     own = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OWN}}
     manager = {**deployment(), "apiVersion": "apps/v1", "kind": "Deployment"}
@@ -123,11 +130,11 @@ def installed(control_plane, send):
     )
     kubectl("apply", "-f", "-", kubeconfig=kubeconfig, stdin=yaml.dump_all(objects, Dumper=yaml.CSafeDumper))
     in_force = {
-        PODS: lambda: creates(send, PERSON, changed(PLAIN, "spec/hostPID", True)),
-        WAKE_IMAGE: lambda: creates(send, CONTROLLER, changed(pod(), f"{CONTAINER}/image", "busybox")),
-        WAKE_PODS: lambda: creates(send, PERSON, pod()),
-        WAKE_JOBS: lambda: send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job()),
-        CONNECTIONS: lambda: send(PERSON, "POST", f"{PODS_PATH}/nobody/exec?command=sh"),
+        POOL_PODS_POLICY: lambda: creates(send, PERSON, changed(PLAIN, "spec/hostPID", True)),
+        WAKE_IMAGE_POLICY: lambda: creates(send, CONTROLLER, changed(pod(), f"{CONTAINER}/image", "busybox")),
+        WAKE_PODS_POLICY: lambda: creates(send, PERSON, pod()),
+        WAKE_JOBS_POLICY: lambda: send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job()),
+        CONNECTIONS_POLICY: lambda: send(PERSON, "POST", f"{PODS_PATH}/nobody/exec?command=sh"),
     }
     for policy, attempt in in_force.items():
         eventually(lambda policy=policy, attempt=attempt: by(policy, attempt()), 60, what=f"{policy} is applied")
@@ -148,9 +155,9 @@ def by(policy, answer):
 def test_what_the_manager_makes_passes(send):
     assert send(MANAGER_USER, "POST", f"{JOBS_PATH}?dryRun=All", job())[0] == 201
     assert creates(send, CONTROLLER, pod()) == (201, "")
-    assert creates(send, CONTROLLER, pod(way=Way.OFF)) == (201, "")
-    assert creates(send, CONTROLLER, pod(way=Way.ASK)) == (201, "")
-    assert by(WAKE_PODS, creates(send, PERSON, pod(way=Way.ASK)))
+    assert creates(send, CONTROLLER, pod(way=Action.OFF)) == (201, "")
+    assert creates(send, CONTROLLER, pod(way=Action.QUERY)) == (201, "")
+    assert by(WAKE_PODS_POLICY, creates(send, PERSON, pod(way=Action.QUERY)))
     assert creates(send, PERSON, PLAIN) == (201, "")
 
 
@@ -196,7 +203,7 @@ UNHELD = {"name": "unheld", "image": "i"}
 )
 def test_everything_that_restricted_forbids_is_forbidden(send, path, value, said):
     answer = creates(send, PERSON, changed(PLAIN, path, value))
-    assert by(PODS, answer)
+    assert by(POOL_PODS_POLICY, answer)
     assert said in answer[1]
 
 
@@ -204,7 +211,7 @@ def test_no_container_is_privileged(send):
     privileged = {"privileged": True, "capabilities": {"drop": ["ALL"]}}
     answer = creates(send, PERSON, changed(PLAIN, OF_CONTAINER, privileged))
     # A server may be told to refuse them everywhere, and says so first.
-    assert by(PODS, answer) or "disallowed by cluster policy" in answer[1]
+    assert by(POOL_PODS_POLICY, answer) or "disallowed by cluster policy" in answer[1]
 
 
 TOKEN = {"name": "t", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}
@@ -247,13 +254,13 @@ def test_in_the_network_of_a_node_is_only_what_sends_wake_packets(send, path, va
 
 
 def test_the_exception_is_the_network_alone(send):
-    assert by(PODS, creates(send, CONTROLLER, changed(pod(), "spec/hostPID", True)))
+    assert by(POOL_PODS_POLICY, creates(send, CONTROLLER, changed(pod(), "spec/hostPID", True)))
 
 
 @pytest.mark.parametrize("user", [PERSON, MANAGER_USER, "system:serviceaccount:kube-system:replicaset-controller"])
 def test_nobody_but_the_job_controller_makes_such_a_pod(send, user):
-    assert by(WAKE_PODS, creates(send, user, pod()))
-    assert by(WAKE_PODS, creates(send, user, changed(PLAIN, "spec/hostNetwork", True)))
+    assert by(WAKE_PODS_POLICY, creates(send, user, pod()))
+    assert by(WAKE_PODS_POLICY, creates(send, user, changed(PLAIN, "spec/hostNetwork", True)))
 
 
 def test_nobody_changes_a_pod_in_the_network_of_its_node_and_its_controller_lets_go_of_it(send, admin):
@@ -262,9 +269,9 @@ def test_nobody_changes_a_pod_in_the_network_of_its_node_and_its_controller_lets
     assert send(CONTROLLER, "POST", PODS_PATH, body)[0] == 201
     merge = "application/strategic-merge-patch+json"
     image = {"spec": {"containers": [{"name": "power", "image": "busybox"}]}}
-    assert by(WAKE_PODS, send(PERSON, "PATCH", f"{PODS_PATH}/kept", image, merge))
+    assert by(WAKE_PODS_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept", image, merge))
     debug = {"spec": {"ephemeralContainers": [{**HELD, "name": "debug"}]}}
-    assert by(WAKE_PODS, send(PERSON, "PATCH", f"{PODS_PATH}/kept/ephemeralcontainers", debug, merge))
+    assert by(WAKE_PODS_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept/ephemeralcontainers", debug, merge))
     # By now the Deployment may have another image, or be gone.
     admin.delete(f"/apis/apps/v1/namespaces/{OWN}/deployments/{MANAGER}")
     try:
@@ -290,13 +297,13 @@ def test_an_image_that_the_manager_was_told_is_as_good_as_its_own(send, admin):
 
 def test_only_the_manager_makes_the_jobs_and_says_what_they_run(send, admin):
     for user in (PERSON, "system:serviceaccount:kube-system:cronjob-controller"):
-        assert by(WAKE_JOBS, send(user, "POST", JOBS_PATH, job()))
-    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(way=Way.OFF))[0] == 201
+        assert by(WAKE_JOBS_POLICY, send(user, "POST", JOBS_PATH, job()))
+    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(way=Action.OFF))[0] == 201
     assert send(MANAGER_USER, "POST", JOBS_PATH, job())[0] == 201
     merge = "application/merge-patch+json"
     order = {"spec": {"template": {"metadata": {"annotations": {names.ANNOTATION_POWER_ORDER: "{}"}}}}}
     try:
-        assert by(WAKE_JOBS, send(PERSON, "PATCH", f"{JOBS_PATH}/wake", order, merge))
+        assert by(WAKE_JOBS_POLICY, send(PERSON, "PATCH", f"{JOBS_PATH}/wake", order, merge))
         assert send(MANAGER_USER, "PATCH", f"{JOBS_PATH}/wake", order, merge)[0] == 200
         assert send(PERSON, "PATCH", f"{JOBS_PATH}/wake", {"metadata": {"labels": {"a": "b"}}}, merge)[0] == 200
     finally:
@@ -307,7 +314,7 @@ def test_only_the_manager_makes_the_jobs_and_says_what_they_run(send, admin):
 def test_nobody_enters_a_pod(send, admin, door):
     admin.create(PODS_PATH, PLAIN)
     try:
-        assert by(CONNECTIONS, send(PERSON, "POST", f"{PODS_PATH}/plain/{door}"))
+        assert by(CONNECTIONS_POLICY, send(PERSON, "POST", f"{PODS_PATH}/plain/{door}"))
     finally:
         admin.delete(f"{PODS_PATH}/plain", {"gracePeriodSeconds": 0})
 

@@ -4,7 +4,7 @@ import re
 
 import pytest
 from installed.claims import claim_body, create_claim
-from installed.world import MANAGER_USER
+from installed.cluster import MANAGER_USER
 
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
@@ -80,7 +80,7 @@ def test_slots_cannot_reach_the_managers_rights_and_adoption_is_the_managers_alo
     slot = installed.machine(pool, "adopted")
     error = refusal(lambda: create_claim(person, "adopt", slot, call="Adopt"))
     assert re.search(r'spec\.call: Forbidden: "Adopt" and "Schedule" are for the manager alone', error.message)
-    with_right = installed.acting_as(MANAGER_USER)
+    with_right = installed.client_for(MANAGER_USER)
     assert create_claim(with_right, "adopt", slot, call="Adopt").spec.call == "Adopt"
 
 

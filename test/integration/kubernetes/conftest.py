@@ -1,11 +1,11 @@
 """What Kubernetes promises: these tests hold on the embedded control plane and on a real kube-apiserver alike."""
 
 import pytest
-from widgets import definition, widget, widgets_definition
-from wire import Wire
+from sandbox_helpers.raw_http import RawHttpClient
+from sandbox_helpers.widgets import crd_body, widget, widget_crd
 
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
@@ -38,12 +38,12 @@ def install(api):
 @pytest.fixture(scope="session")
 def define(install):
     """The same, for a kind that is told in a few words: see `widgets.definition`."""
-    return lambda *arguments, **options: install(definition(*arguments, **options))
+    return lambda *arguments, **options: install(crd_body(*arguments, **options))
 
 
 @pytest.fixture(scope="session")
 def widgets_defined(install):
-    install(widgets_definition())
+    install(widget_crd())
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def make_widget():
 @pytest.fixture(scope="session")
 def wire(control_plane):
     """Raw requests as the administrator."""
-    return Wire(control_plane.kubeconfig)
+    return RawHttpClient(control_plane.kubeconfig)
 
 
 @pytest.fixture

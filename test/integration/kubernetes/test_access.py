@@ -5,7 +5,7 @@ import uuid
 import pytest
 
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 GROUP = "/apis/admissionregistration.k8s.io/v1"
 POLICIES = f"{GROUP}/validatingadmissionpolicies"

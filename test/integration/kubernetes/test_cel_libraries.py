@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 # rule, a value that keeps it, a value that breaks it
 OLD = [

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.kubelet.node_agent import NodeSpec
 from kube_sandbox.kubelet.runtime import EXIT_CODE
-from kube_sandbox.status import ApiStatusError
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
 CONTAINER = {"name": "main", "image": "example.dev/none"}

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from protobuf import data, envelope, number
+from sandbox_helpers.protobuf import bytes_field, envelope, varint_field
 
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
@@ -22,12 +22,12 @@ def deletes(wire):
 def test_a_deletion_follows_its_options_in_protobuf(api, config_maps, deletes):
     made = api.create(config_maps, {"metadata": {"name": "a", "finalizers": ["example.dev/hold"]}})
     path = f"{config_maps}/a"
-    assert deletes(path, data(2, data(1, b"another uid"))) == (409, "Conflict")
-    assert deletes(path, data(5, b"All")) == (200, None)
+    assert deletes(path, bytes_field(2, bytes_field(1, b"another uid"))) == (409, "Conflict")
+    assert deletes(path, bytes_field(5, b"All")) == (200, None)
     assert "deletionTimestamp" not in api.get(path)["metadata"]
-    assert deletes(path, data(4, b"Sideways")) == (422, "Invalid")
+    assert deletes(path, bytes_field(4, b"Sideways")) == (422, "Invalid")
     uid = made["metadata"]["uid"].encode()
-    options = (number(1, 0), data(2, data(1, uid)), data(4, b"Foreground"))
+    options = (varint_field(1, 0), bytes_field(2, bytes_field(1, uid)), bytes_field(4, b"Foreground"))
     assert deletes(path, *options, api_version=b"apps/v1") == (200, None)
     assert api.get(path)["metadata"]["finalizers"] == ["example.dev/hold", "foregroundDeletion"]
 

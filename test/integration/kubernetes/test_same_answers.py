@@ -7,13 +7,13 @@ has a past: what it stored for other tests does not show in its answers.
 import json
 
 import pytest
-from hostile import GOOD, spoilt
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from wire import Wire
+from sandbox_helpers.fuzzing import VALID_OBJECTS, corrupted
+from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.testing.control_plane import embedded_control_plane
+from kube_sandbox.testing.backends import embedded_control_plane
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 PATCHES = ["merge-patch", "strategic-merge-patch"]
@@ -29,7 +29,7 @@ def ours(api, widgets_defined):
         frame = {"apiVersion": "apiextensions.k8s.io/v1", "kind": definition["kind"]}
         metadata = {"name": definition["metadata"]["name"]}
         plane.api().create(CRDS, {**frame, "metadata": metadata, "spec": definition["spec"]})
-        yield Wire(plane.kubeconfig)
+        yield RawHttpClient(plane.kubeconfig)
 
 
 @pytest.fixture(scope="module")
@@ -54,13 +54,13 @@ def facts(answer):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", GOOD)
+@pytest.mark.parametrize("kind", VALID_OBJECTS)
 @pytest.mark.matrix
 def test_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, kind):
-    path, good = GOOD[kind]
+    path, good = VALID_OBJECTS[kind]
 
     @compared
-    @given(spoilt(good), st.sampled_from(["", "Strict"]))
+    @given(corrupted(good), st.sampled_from(["", "Strict"]))
     def check(body, validation):
         theirs, ours = both("POST", f"{path}?dryRun=All&fieldValidation={validation}", json.dumps(body))
         assert ours == theirs, body
@@ -71,14 +71,14 @@ def test_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, kind):
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ConfigMap", "Node", "Widget"])
 def test_a_patch_with_a_spoilt_object_is_taken_or_refused_for_the_same_reasons(both, wire, ours, kind):
-    path, good = GOOD[kind]
+    path, good = VALID_OBJECTS[kind]
     for server in (wire, ours):
         server.send("POST", path, json.dumps(good))
         eventually(lambda server=server: server.send("GET", f"{path}/x")[0] == 200)
     body_without_frame = {key: value for key, value in good.items() if key not in {"apiVersion", "kind"}}
 
     @compared
-    @given(spoilt(body_without_frame), st.sampled_from(PATCHES[: 1 if kind == "Widget" else 2]))
+    @given(corrupted(body_without_frame), st.sampled_from(PATCHES[: 1 if kind == "Widget" else 2]))
     def check(body, form):
         theirs, ours = both("PATCH", f"{path}/x?dryRun=All", json.dumps(body), f"application/{form}+json")
         assert ours == theirs, body

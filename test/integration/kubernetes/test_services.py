@@ -4,7 +4,7 @@ import ipaddress
 
 import pytest
 
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
 
 
 @pytest.fixture

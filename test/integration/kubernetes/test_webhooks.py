@@ -8,8 +8,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from homelab_autoscaler.runtime.testing import eventually
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.apiserver.transport.certificates import self_signed
-from kube_sandbox.status import ApiStatusError
 
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
 

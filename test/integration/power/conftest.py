@@ -1,4 +1,4 @@
-"""Slots' orders, carried out in this process against a device of a test."""
+"""Runs power requests in the test process against simulated devices."""
 
 import logging
 import time
@@ -7,15 +7,15 @@ import traceback
 import pytest
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import StoppedError, Tools
+from homelab_autoscaler.power.driver import DriverContext, StoppedError
 from homelab_autoscaler.power.drivers import snmp, ssh, talos
-from homelab_autoscaler.power.order import PowerOrder, Step, Way
+from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 TIMEOUT = 120
 
 
-class QuickClock:
-    """Time that passes when a driver waits, and by itself."""
+class SkippingClock:
+    """A real-time clock that skips ahead instead of sleeping."""
 
     def __init__(self):
         self._waited = 0.0
@@ -33,62 +33,63 @@ class QuickClock:
             raise StoppedError
 
 
-class Desk:
-    """Carries out orders, and finds every secret that comes out of them."""
+class JobRunner:
+    """Runs power requests and checks that no Secret value appears in their output."""
 
     def __init__(self, folder, capfd, caplog):
         self._folder = folder
         self._capfd = capfd
         self._caplog = caplog
-        self.clock = QuickClock()
-        self.said = []
+        self.clock = SkippingClock()
+        self.messages = []
         self.secrets = set()
 
-    def tools(self, secrets):
-        """What a Job gives to its drivers: the Secret `device` with these values."""
+    def context(self, secrets):
+        """Return a driver context with the given values in the Secret `device`."""
         folder = self._folder / "device"
         folder.mkdir(exist_ok=True)
         for key, value in secrets.items():
             (folder / key).write_text(f"{value}\n")
         names = {"username", "ca.crt", "tls.crt", "tokenId"}
         self.secrets |= {line for key, value in secrets.items() if key not in names for line in value.splitlines()}
-        return Tools([folder], self.clock, "on-rack-1")
+        return DriverContext([folder], self.clock, "on-rack-1")
 
-    def switch(self, partner, way, secrets=None, **changes):
-        """How it ended."""
-        settings = {key: value for key, value in {**partner.settings(), **changes}.items() if value is not None}
-        if way is Way.OFF and partner.driver in {"plug", "mqtt", "snmp"} and "idleBelowWatts" not in changes:
+    def switch(self, device, action, secrets=None, **changes):
+        """Run one action on a device and return the exit code. `changes` override the device's settings."""
+        settings = {key: value for key, value in {**device.settings(), **changes}.items() if value is not None}
+        if action is Action.OFF and device.driver in {"plug", "mqtt", "snmp"} and "idleBelowWatts" not in changes:
             settings["cutRunning"] = True
-        self.clock.settle = partner.settle
-        order = PowerOrder(way, (Step(partner.driver, settings),), TIMEOUT)
-        code, text = run.carry_out(order, self.tools(secrets or partner.secrets))
-        self.said.append(text)
+        self.clock.settle = device.settle
+        request = PowerRequest(action, (DriverStep(device.driver, settings),), TIMEOUT)
+        code, text = run.execute_request(request, self.context(secrets or device.secrets))
+        self.messages.append(text)
         return code
 
-    def judge(self):
-        """No secret was said, not even in what a library says of its own errors."""
+    def assert_no_secret_leaked(self):
+        """Assert that no Secret value is in any message, traceback, log or output stream."""
         out, err = self._capfd.readouterr()
-        everything = "\n".join([*self.said, out, err, self._caplog.text])
+        everything = "\n".join([*self.messages, out, err, self._caplog.to_json])
         assert [secret for secret in self.secrets if "-----" not in secret and secret in everything] == []
 
 
 @pytest.fixture
-def desk(tmp_path, capfd, caplog, monkeypatch):
+def runner(tmp_path, capfd, caplog, monkeypatch):
     caplog.set_level(logging.INFO)
-    desk = Desk(tmp_path, capfd, caplog)
-    step = run._step
+    job_runner = JobRunner(tmp_path, capfd, caplog)
+    step = run._run_step
 
     def recorded(*arguments):
         try:
             return step(*arguments)
         except Exception as error:
-            desk.said += traceback.format_exception(error)
+            job_runner.messages += traceback.format_exception(error)
             raise
 
-    monkeypatch.setattr(run, "_step", recorded)
-    # Whoever is silent is silent at once: it is the kernel that answers a knock, however busy the machine is.
-    monkeypatch.setattr(ssh, "_CONNECT", 0.2)
-    monkeypatch.setattr(talos, "_CONNECT", 0.2)
-    monkeypatch.setattr(snmp, "_WAIT", 30)  # A command that is answered late is sent again, and would count twice.
-    yield desk
-    desk.judge()
+    monkeypatch.setattr(run, "_run_step", recorded)
+    # A short timeout is safe, because the kernel accepts connections even when the host is under load.
+    monkeypatch.setattr(ssh, "_CONNECT_TIMEOUT", 0.2)
+    monkeypatch.setattr(talos, "_CONNECT_TIMEOUT", 0.2)
+    # A late response would cause a retry, and the command would be recorded twice.
+    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 30)
+    yield job_runner
+    job_runner.assert_no_secret_leaked()

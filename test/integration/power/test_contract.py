@@ -1,78 +1,80 @@
-"""What every power driver keeps, whatever device it speaks with."""
+"""Behaviour that every power driver must have."""
 
 import pytest
-from partners.http import FirstShelly, HomeAssistant, Proxmox, Redfish, Shelly, Tasmota
-from partners.ipmi import IpmiBmc
-from partners.mqtt import MqttPlug
-from partners.openssh import OpenSshMachine
-from partners.snmp import Pdu
-from partners.ssh import SshMachine
-from partners.talos import TalosMachine
+from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.ipmi import IpmiBmc
+from devices.mqtt import MqttPlug
+from devices.openssh import OpenSshMachine
+from devices.snmp import Pdu
+from devices.ssh import SshMachine
+from devices.talos import TalosMachine
 
-from homelab_autoscaler.power.driver import Exit
+from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import DRIVERS, snmp, talos
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.request import Action
 
-INSTALLED = [IpmiBmc, MqttPlug, OpenSshMachine]
-"""Debian's own servers: `make test-partners` installs them."""
-PARTNERS = [
-    *(FirstShelly, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Pdu, SshMachine, TalosMachine),
-    *(pytest.param(kind, marks=pytest.mark.partners) for kind in INSTALLED),
+REAL_SERVERS = [IpmiBmc, MqttPlug, OpenSshMachine]
+"""These need real servers from Debian packages, which `make test-partners` installs."""
+DEVICES = [
+    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Pdu, SshMachine, TalosMachine),
+    *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
 ]
 
 
 @pytest.mark.requirement("CHANGE-15")
-def test_every_driver_is_here():
-    tried = {getattr(entry, "values", [entry])[0].driver for entry in PARTNERS}
-    assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan proves nothing, and has tests of its own"
+def test_every_driver_is_covered():
+    tried = {getattr(entry, "values", [entry])[0].driver for entry in DEVICES}
+    assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan cannot confirm a result and is tested separately"
 
 
-@pytest.fixture(params=PARTNERS, ids=lambda kind: kind.__name__)
-def partner(request, tmp_path, monkeypatch):
-    with request.param(tmp_path) as partner:
-        if partner.driver == "talos":
-            monkeypatch.setattr(talos, "_PORT", partner.port)
-        yield partner
+@pytest.fixture(params=DEVICES, ids=lambda kind: kind.__name__)
+def device(request, tmp_path, monkeypatch):
+    with request.param(tmp_path) as started:
+        if started.driver == "talos":
+            monkeypatch.setattr(talos, "_PORT", started.port)
+        yield started
 
 
 @pytest.fixture
-def way(partner):
-    return Way.OFF if partner.off_only else Way.ON
+def action(device):
+    return Action.OFF if device.off_only else Action.ON
 
 
-def test_it_switches_once_and_proves_it(desk, partner, way):
-    assert desk.switch(partner, way) is Exit.DONE, desk.said
-    assert partner.commands() == [way]
-    if not partner.is_the_machine:
-        assert desk.switch(partner, Way.ASK) is Exit.DONE, desk.said
-        assert "the machine is off" not in desk.said[-1]
-    assert desk.switch(partner, way) is (Exit.NOBODY if partner.is_the_machine else Exit.DONE)
-    assert partner.commands() == [way]
-    if not partner.off_only:
-        assert desk.switch(partner, Way.OFF) is Exit.DONE, desk.said
-        assert desk.switch(partner, Way.OFF) is Exit.DONE
-        assert desk.switch(partner, Way.ASK) is Exit.DONE
-        assert "the machine is off" in desk.said[-1]
-        assert partner.commands() == ["on", "off"]
+def test_driver_sends_one_command_and_confirms_the_result(runner, device, action):
+    assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+    assert device.commands() == [action]
+    if not device.is_the_machine:
+        assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+        assert "the machine is off" not in runner.messages[-1]
+    assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.is_the_machine else ExitCode.DONE)
+    assert device.commands() == [action]
+    if not device.off_only:
+        assert runner.switch(device, Action.OFF) is ExitCode.DONE, runner.messages
+        assert runner.switch(device, Action.OFF) is ExitCode.DONE
+        assert runner.switch(device, Action.QUERY) is ExitCode.DONE
+        assert "the machine is off" in runner.messages[-1]
+        assert device.commands() == ["on", "off"]
 
 
-def test_wrong_credentials_are_told_apart_and_switch_nothing(desk, partner, way):
-    assert desk.switch(partner, way, partner.wrong) is Exit.CREDENTIALS, desk.said
-    assert partner.commands() == []
+def test_wrong_credentials_are_reported_and_send_no_command(runner, device, action):
+    assert runner.switch(device, action, device.wrong) is ExitCode.CREDENTIALS, runner.messages
+    assert device.commands() == []
 
 
-def test_a_device_that_is_away_is_no_proof(desk, partner, way, monkeypatch):
-    monkeypatch.setattr(snmp, "_WAIT", 0.05)
-    partner.leave()
-    assert desk.switch(partner, way) is (Exit.NOBODY if partner.is_the_machine else Exit.CONNECTION), desk.said
+def test_unreachable_device_is_not_a_success(runner, device, action, monkeypatch):
+    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
+    device.stop()
+    assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.is_the_machine else ExitCode.CONNECTION), (
+        runner.messages
+    )
 
 
-def test_a_device_that_accepts_and_does_nothing_is_no_success(desk, partner, way):
-    partner.machine.deaf = True
-    assert desk.switch(partner, way) is Exit.UNPROVEN, desk.said
-    assert partner.commands() == [way]
+def test_ignored_command_is_reported_as_unconfirmed(runner, device, action):
+    device.machine.ignores_commands = True
+    assert runner.switch(device, action) is ExitCode.UNCONFIRMED, runner.messages
+    assert device.commands() == [action]
 
 
-def test_a_refusal_is_told_and_switched_nothing(desk, partner, way):
-    partner.machine.refusing = True
-    assert desk.switch(partner, way) is Exit.REFUSED, desk.said
+def test_rejected_command_is_reported_as_rejected(runner, device, action):
+    device.machine.refusing = True
+    assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages

@@ -1,51 +1,51 @@
-"""What single devices do that others do not."""
+"""Behaviour that is specific to one kind of device."""
 
 import pwd
 
-from partners.http import HomeAssistant, Proxmox, Redfish, Shelly
-from partners.ssh import SshMachine
-from partners.talos import TalosMachine
+from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
+from devices.ssh import SshMachine
+from devices.talos import TalosMachine
 from typer.testing import CliRunner
 
-from homelab_autoscaler.cli.power import app
+from homelab_autoscaler.cli.commands.power import app
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import Exit
+from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.order import PowerOrder, Step, Way
+from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 
-def test_a_bmc_that_knows_its_button_alone_is_asked_by_it(desk, tmp_path):
+def test_redfish_falls_back_to_the_power_button_for_shutdown(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.resets, bmc.machine.on = ("On", "ForceOff", "PushPowerButton"), True
-        assert desk.switch(bmc, Way.OFF) is Exit.DONE, desk.said
+        assert runner.switch(bmc, Action.OFF) is ExitCode.DONE, runner.messages
         assert bmc.commands() == ["off"]
 
 
-def test_a_bmc_that_cannot_ask_cuts_only_where_the_slot_says_so(desk, tmp_path):
+def test_redfish_without_graceful_shutdown_forces_off_only_if_allowed(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.resets, bmc.machine.on = ("On", "ForceOff"), True
-        assert desk.switch(bmc, Way.OFF) is Exit.REFUSED
-        assert "knows no GracefulShutdown, only On, ForceOff" in desk.said[-1]
+        assert runner.switch(bmc, Action.OFF) is ExitCode.REJECTED
+        assert "knows no GracefulShutdown, only On, ForceOff" in runner.messages[-1]
         assert bmc.commands() == []
-        assert desk.switch(bmc, Way.OFF, hardIfNoSoft=True) is Exit.DONE
+        assert runner.switch(bmc, Action.OFF, hardIfNoSoft=True) is ExitCode.DONE
         assert bmc.commands() == ["off"]
 
 
-def test_a_refusal_is_told_in_the_bmcs_words(desk, tmp_path):
+def test_redfish_error_includes_the_message_from_the_bmc(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.machine.refusing = True
-        desk.switch(bmc, Way.ON)
-        assert "answered 400: The lid is open." in desk.said[-1]
+        runner.switch(bmc, Action.ON)
+        assert "answered 400: The lid is open." in runner.messages[-1]
 
 
-def test_a_command_whose_answer_is_lost_is_not_repeated(desk, tmp_path):
+def test_redfish_command_with_a_lost_response_is_not_repeated(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        bmc.answers_lost = 1
-        assert desk.switch(bmc, Way.ON) is Exit.DONE, desk.said
+        bmc.responses_to_drop = 1
+        assert runner.switch(bmc, Action.ON) is ExitCode.DONE, runner.messages
         assert bmc.commands() == ["on"]
 
 
-def test_systems_may_stand_on_several_pages_and_behind_a_slash(desk, tmp_path):
+def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_path):
     class Chassis(Redfish):
         def answer(self, method, path, query, body):
             if path == "/redfish/v1/Systems/":
@@ -56,106 +56,117 @@ def test_systems_may_stand_on_several_pages_and_behind_a_slash(desk, tmp_path):
             return "/redfish/v1/Systems/" if path == "/redfish/v1/Systems" else None
 
     with Chassis(tmp_path) as bmc:
-        assert desk.switch(bmc, Way.ON) is Exit.SETTING
-        assert "the BMC has 2 systems: set system to one of 0, 1" in desk.said[-1]
-        assert desk.switch(bmc, Way.ON, system="1") is Exit.DONE, desk.said
+        assert runner.switch(bmc, Action.ON) is ExitCode.SETTING
+        assert "the BMC has 2 systems: set system to one of 0, 1" in runner.messages[-1]
+        assert runner.switch(bmc, Action.ON, system="1") is ExitCode.DONE, runner.messages
 
 
-def test_a_machine_that_is_wanted_again_is_not_cut(desk, tmp_path):
+def test_terminated_job_does_not_force_power_off(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        bmc.machine.on = bmc.machine.deaf = True
-        desk.clock.end_at = 20
-        assert desk.switch(bmc, Way.OFF, hardAfterSeconds=40) is Exit.UNPROVEN
+        bmc.machine.on = bmc.machine.ignores_commands = True
+        runner.clock.end_at = 20
+        assert runner.switch(bmc, Action.OFF, hardAfterSeconds=40) is ExitCode.UNCONFIRMED
         assert bmc.commands() == ["off"]
-        desk.clock.end_at = float("inf")
-        assert desk.switch(bmc, Way.OFF, hardAfterSeconds=40) is Exit.UNPROVEN
+        runner.clock.end_at = float("inf")
+        assert runner.switch(bmc, Action.OFF, hardAfterSeconds=40) is ExitCode.UNCONFIRMED
         assert bmc.commands() == ["off", "off", "off"]
 
 
-def test_a_task_that_failed_is_told_at_once(desk, tmp_path):
+def test_proxmox_reports_a_failed_task_and_an_unknown_vm(runner, tmp_path):
     with Proxmox(tmp_path) as host:
-        host.machine.deaf, host.failure = True, "volume 'local:101/disk.qcow2' does not exist"
-        assert desk.switch(host, Way.ON) is Exit.UNPROVEN
-        assert "Proxmox says of its task: volume 'local:101/disk.qcow2' does not exist" in desk.said[-1]
-        assert desk.switch(host, Way.ON, vmid=102) is Exit.SETTING
-        assert "there is no virtual machine 102 on node pve1" in desk.said[-1]
+        host.machine.ignores_commands, host.failure = True, "volume 'local:101/disk.qcow2' does not exist"
+        assert runner.switch(host, Action.ON) is ExitCode.UNCONFIRMED
+        assert "Proxmox says of its task: volume 'local:101/disk.qcow2' does not exist" in runner.messages[-1]
+        assert runner.switch(host, Action.ON, vmid=102) is ExitCode.SETTING
+        assert "there is no virtual machine 102 on node pve1" in runner.messages[-1]
 
 
-def test_an_entity_that_home_assistant_does_not_know_is_a_wrong_setting(desk, tmp_path):
-    with HomeAssistant(tmp_path) as house:
-        assert desk.switch(house, Way.ON, entity="switch.rack_7") is Exit.SETTING
-        assert house.commands() == []
+def test_unknown_home_assistant_entity_is_a_setting_error(runner, tmp_path):
+    with HomeAssistant(tmp_path) as home_assistant:
+        assert runner.switch(home_assistant, Action.ON, entity="switch.rack_7") is ExitCode.SETTING
+        assert home_assistant.commands() == []
 
 
-def test_a_plug_cuts_what_the_machine_left_behind(desk, tmp_path):
-    """The usual way off for a machine without a BMC: its system goes, then its plug."""
+def test_sequence_shuts_down_over_ssh_and_then_turns_off_the_plug(runner, tmp_path):
+    """This is the usual sequence for a machine without a BMC."""
     with SshMachine(tmp_path) as machine, Shelly(tmp_path) as plug:
         plug.machine.on = True
         plug.machine.__class__ = type("Behind", (type(plug.machine),), {"watts": property(lambda _: _watts(machine))})
-        tools = desk.tools({**machine.secrets, **plug.secrets})
-        desk.clock.settle = machine.settle
-        steps = (Step("ssh", machine.settings()), Step("plug", {**plug.settings(), "idleBelowWatts": 8}))
-        code, text = run.carry_out(PowerOrder(Way.OFF, steps, 300), tools)
-        assert (code, machine.commands(), plug.commands()) == (Exit.DONE, ["off"], ["off"]), text
+        context = runner.context({**machine.secrets, **plug.secrets})
+        runner.clock.settle = machine.settle
+        steps = (DriverStep("ssh", machine.settings()), DriverStep("plug", {**plug.settings(), "idleBelowWatts": 8}))
+        code, text = run.execute_request(PowerRequest(Action.OFF, steps, 300), context)
+        assert (code, machine.commands(), plug.commands()) == (ExitCode.DONE, ["off"], ["off"]), text
 
 
 def _watts(machine):
     return 60.0 if machine.machine.on else 2.0
 
 
-def test_another_host_may_switch_a_machine_by_a_command(desk, tmp_path):
+def test_ssh_command_on_another_host_powers_the_machine_on(runner, tmp_path):
     with SshMachine(tmp_path) as host:
-        host.machine.deaf = True
-        assert desk.switch(host, Way.ON, otherHost=True, command="virsh start rack-1") is Exit.DONE, desk.said
-        assert "the command on 127.0.0.1 ended well" in desk.said[-1]
-        assert host.said == ["virsh start rack-1"]
+        host.machine.ignores_commands = True
+        assert runner.switch(host, Action.ON, otherHost=True, command="virsh start rack-1") is ExitCode.DONE, (
+            runner.messages
+        )
+        assert "the command on 127.0.0.1 ended well" in runner.messages[-1]
+        assert host.received_commands == ["virsh start rack-1"]
         host.machine.refusing = True
-        assert desk.switch(host, Way.ON, otherHost=True, command="virsh start rack-1") is Exit.UNPROVEN
-        assert "ended with 1: sudo: a password is required" in desk.said[-1]
+        assert runner.switch(host, Action.ON, otherHost=True, command="virsh start rack-1") is ExitCode.UNCONFIRMED
+        assert "ended with 1: sudo: a password is required" in runner.messages[-1]
 
 
-def test_nothing_is_said_to_a_host_with_another_key(desk, tmp_path):
+def test_ssh_rejects_a_host_with_a_different_key(runner, tmp_path):
     with SshMachine(tmp_path) as host:
-        found = CliRunner().invoke(app, ["hostkey", "127.0.0.1", "--port", str(host.port)])
-        assert found.exit_code == 0, found.output
-        (line,) = found.stdout.splitlines()
-        host.machine.deaf = True
-        assert desk.switch(host, Way.ON, otherHost=True, command="true", hostKey=line) is Exit.DONE, desk.said
+        result = CliRunner().invoke(app, ["hostkey", "127.0.0.1", "--port", str(host.port)])
+        assert result.exit_code == 0, result.output
+        (line,) = result.stdout.splitlines()
+        host.machine.ignores_commands = True
+        assert runner.switch(host, Action.ON, otherHost=True, command="true", hostKey=line) is ExitCode.DONE, (
+            runner.messages
+        )
         other = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO6n3BFXYGOkQGZ9dNWnYDbb1U2fvB1xN2Pz0r8MnJ6q"
-        assert desk.switch(host, Way.OFF, hostKey=other) is Exit.CREDENTIALS, desk.said
-        assert "power hostkey" in desk.said[-1]
+        assert runner.switch(host, Action.OFF, hostKey=other) is ExitCode.CREDENTIALS, runner.messages
+        assert "power hostkey" in runner.messages[-1]
 
 
-def test_a_command_for_talos_goes_through_another_machine(desk, tmp_path, monkeypatch):
+def test_talos_command_is_proxied_through_the_first_reachable_endpoint(runner, tmp_path, monkeypatch):
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        machine.machine.deaf = True
-        assert desk.switch(machine, Way.OFF, node="10.0.0.31", endpoints=["127.0.0.2", "127.0.0.1"]) is Exit.UNPROVEN
-        assert set(machine.asked) == {"10.0.0.31"}
+        machine.machine.ignores_commands = True
+        assert (
+            runner.switch(machine, Action.OFF, node="10.0.0.31", endpoints=["127.0.0.2", "127.0.0.1"])
+            is ExitCode.UNCONFIRMED
+        )
+        assert set(machine.requested_nodes) == {"10.0.0.31"}
         assert machine.commands() == ["off"]
 
 
-def test_a_machine_behind_another_is_silent_or_has_a_closed_port(desk, tmp_path, monkeypatch):
+def test_talos_proxy_distinguishes_a_timeout_from_a_refused_connection(runner, tmp_path, monkeypatch):
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        machine.beyond = "dial tcp 10.0.0.31:50000: i/o timeout"
-        assert desk.switch(machine, Way.OFF, node="10.0.0.31", endpoints=["127.0.0.1"]) is Exit.NOBODY, desk.said
-        machine.beyond = "dial tcp 10.0.0.31:50000: connect: connection refused"
-        assert desk.switch(machine, Way.OFF, node="10.0.0.31", endpoints=["127.0.0.1"]) is Exit.CONNECTION, desk.said
+        machine.proxy_error = "dial tcp 10.0.0.31:50000: i/o timeout"
+        assert runner.switch(machine, Action.OFF, node="10.0.0.31", endpoints=["127.0.0.1"]) is ExitCode.UNREACHABLE, (
+            runner.messages
+        )
+        machine.proxy_error = "dial tcp 10.0.0.31:50000: connect: connection refused"
+        assert runner.switch(machine, Action.OFF, node="10.0.0.31", endpoints=["127.0.0.1"]) is ExitCode.CONNECTION, (
+            runner.messages
+        )
 
 
-def test_a_container_whose_user_has_no_name_speaks_ssh(desk, tmp_path, monkeypatch):
+def test_ssh_works_when_the_container_user_has_no_passwd_entry(runner, tmp_path, monkeypatch):
     with SshMachine(tmp_path) as host:
         for name in ("HOME", "LOGNAME", "USER", "LNAME", "USERNAME"):
             monkeypatch.setenv(name, "")
             monkeypatch.delenv(name)
         monkeypatch.setattr(pwd, "getpwuid", {}.__getitem__)
-        assert desk.switch(host, Way.OFF) is Exit.DONE, desk.said
+        assert runner.switch(host, Action.OFF) is ExitCode.DONE, runner.messages
 
 
-def test_talos_shutdown_with_a_lost_reply_is_reported_as_unconfirmed(desk, tmp_path, monkeypatch):
+def test_talos_shutdown_with_a_lost_reply_is_reported_as_unconfirmed(runner, tmp_path, monkeypatch):
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        machine.machine.deaf = machine.loses_shutdown_reply = True
-        assert desk.switch(machine, Way.OFF, node="rack-1", endpoints=["127.0.0.1"]) is Exit.UNPROVEN
+        machine.machine.ignores_commands = machine.loses_shutdown_reply = True
+        assert runner.switch(machine, Action.OFF, node="rack-1", endpoints=["127.0.0.1"]) is ExitCode.UNCONFIRMED
         assert machine.machine.ledger == ["off"]

@@ -1,12 +1,12 @@
-"""A plug behind mosquitto: what the broker adds to it."""
+"""The MQTT driver against a real mosquitto broker."""
 
 import gc
 
 import pytest
-from partners.mqtt import MqttPlug
+from devices.mqtt import MqttPlug
 
-from homelab_autoscaler.power.driver import Exit
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.request import Action
 
 pytestmark = pytest.mark.partners
 
@@ -17,22 +17,24 @@ def plug(tmp_path):
         yield plug
 
 
-# The library leaves the socket of a handshake that failed to the collector.
+# paho does not close the socket of a failed TLS handshake.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
-def test_a_broker_behind_tls_is_judged_by_its_authority(desk, plug):
+def test_broker_certificate_is_verified_against_the_ca(runner, plug):
     secure = {"broker": f"mqtts://127.0.0.1:{plug.secure_port}", "caSecretName": "device"}
-    assert desk.switch(plug, Way.ON, {**plug.secrets, "ca.crt": plug.stranger}, **secure) is Exit.CREDENTIALS
-    gc.collect()  # Here, and not in a later test.
-    assert desk.switch(plug, Way.ON, {**plug.secrets, "ca.crt": plug.authority}, **secure) is Exit.DONE, desk.said
+    assert runner.switch(plug, Action.ON, {**plug.secrets, "ca.crt": plug.stranger}, **secure) is ExitCode.CREDENTIALS
+    gc.collect()  # Collect the leaked socket now, so that its warning does not fail a later test.
+    assert runner.switch(plug, Action.ON, {**plug.secrets, "ca.crt": plug.authority}, **secure) is ExitCode.DONE, (
+        runner.messages
+    )
 
 
-def test_what_the_broker_remembers_of_a_plug_that_is_gone_is_no_proof(desk, plug):
-    assert desk.switch(plug, Way.ON) is Exit.DONE, desk.said
+def test_retained_state_of_a_disconnected_plug_is_ignored(runner, plug):
+    assert runner.switch(plug, Action.ON) is ExitCode.DONE, runner.messages
     plug.unplug()
-    assert desk.switch(plug, Way.ON) is Exit.CONNECTION, desk.said
-    assert "the plug says nothing on" in desk.said[-1]
+    assert runner.switch(plug, Action.ON) is ExitCode.CONNECTION, runner.messages
+    assert "the plug says nothing on" in runner.messages[-1]
 
 
-def test_a_plug_that_nobody_can_ask_is_heard_when_it_is_switched(desk, plug):
-    assert desk.switch(plug, Way.ON, queryTopic=None) is Exit.DONE, desk.said
-    assert "went on, as its device says" in desk.said[-1]
+def test_plug_without_a_query_topic_is_confirmed_by_its_state_message(runner, plug):
+    assert runner.switch(plug, Action.ON, queryTopic=None) is ExitCode.DONE, runner.messages
+    assert "went on, as its device says" in runner.messages[-1]

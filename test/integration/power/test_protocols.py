@@ -10,27 +10,27 @@ import threading
 
 import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-from partners.http import PASSWORD, HttpPartner
-from partners.ssh import SshMachine
-from partners.talos import TalosMachine
+from devices.http import PASSWORD, HttpDevice
+from devices.ssh import SshMachine
+from devices.talos import TalosMachine
 from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 
-from homelab_autoscaler.power.driver import Exit, PowerError
+from homelab_autoscaler.power.driver import ExitCode, PowerError
 from homelab_autoscaler.power.drivers import driver_class, snmp
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.request import Action
 
 SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
 
 
 @pytest.fixture
-def run(desk):
+def run(runner):
     """Call driver methods in order. Return one result per method, or the first error as `Type: message`."""
 
     def call(name, settings, methods):
         kind = driver_class(name)
         try:
-            driver = kind(kind.model.model_validate({"secretName": "device", **settings}), desk.tools(SECRET))
+            driver = kind(kind.model.model_validate({"secretName": "device", **settings}), runner.context(SECRET))
             with contextlib.closing(driver):
                 return [getattr(driver, method)() for method in methods.split()]
         except PowerError as error:
@@ -48,7 +48,7 @@ def assert_result(actual, expected):
         assert actual == expected
 
 
-class WebServer(HttpPartner):
+class ScriptedServer(HttpDevice):
     """Serves `pages`: the end of a URL maps to a body, to (status, body, *headers), or to None to disconnect."""
 
     def __init__(self, pages):
@@ -109,28 +109,28 @@ ALL = "read watts watt_hours"
     [
         (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: answered 500: busy now"),
         (VM, {"": (502, " <html>")}, "read", "BusyError: answered 502: Bad Gateway"),
-        (VM, {"": (500, {"errors": "locked"})}, "switch_on", "RefusedError: answered 500: locked"),
-        (VM, {"": (409, {"error": "locked"})}, "switch_on", "BusyError: answered 409: locked"),
-        (VM, {"": (300, [])}, "read", "RefusedError: answered 300: Multiple Choices"),
+        (VM, {"": (500, {"errors": "locked"})}, "power_on", "CommandRejectedError: answered 500: locked"),
+        (VM, {"": (409, {"error": "locked"})}, "power_on", "BusyError: answered 409: locked"),
+        (VM, {"": (300, [])}, "read", "CommandRejectedError: answered 300: Multiple Choices"),
         (VM, {"": (403, "")}, "read", "CredentialsError: (403)"),
         (VM, {"": None}, "read", "ConnectError: does not answer (ProtocolError"),
-        (VM, {"": None}, "switch_on", "UnprovenError: took the command"),
+        (VM, {"": None}, "power_on", "UnconfirmedError: took the command"),
         (VM, MOVED, "read", ["off"]),
-        (VM, MOVED, "switch_on", "RefusedError: answered 301"),
-        (VM, {"": (301, "", ("Location", "http://127.0.0.2/"))}, "read", "RefusedError: answered 301"),
+        (VM, MOVED, "power_on", "CommandRejectedError: answered 301"),
+        (VM, {"": (301, "", ("Location", "http://127.0.0.2/"))}, "read", "CommandRejectedError: answered 301"),
         (VM, {"": "text"}, "read", "SettingError: no Proxmox VE answers"),
         (VM, {"": (500, "no such node")}, "read", "SettingError: no virtual machine 101"),
-        (VM, task("running"), "switch_on read", [None, "on"]),
-        (VM, task("stopped", "WARNINGS: 1"), "switch_on read", [None, "on"]),
-        (VM, {"=1": (400, "locked"), "/stop": {}}, "cut", "RefusedError: locked"),
+        (VM, task("running"), "power_on read", [None, "on"]),
+        (VM, task("stopped", "WARNINGS: 1"), "power_on read", [None, "on"]),
+        (VM, {"=1": (400, "locked"), "/stop": {}}, "force_off", "CommandRejectedError: locked"),
         (BMC, system("PoweringOff"), "read", ["on"]),
         (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["off"]),
         (("redfish", {"system": "2"}), system(), "read", 'SettingError: no system "2"'),
         (BMC, {"": "text"}, "read", "SettingError: no Redfish service there"),
         (BMC, {"": {}}, "read", "SettingError: 0 systems: set system to one of (none)"),
-        (BMC, system(target="http://127.0.0.2/"), "cut", "RefusedError: names another host"),
-        (BMC, {**system(), "/1/": {}}, "cut", "NotSupportedError: offers no reset"),
-        (BMC, button_only("PoweringOff"), "switch_off", "BusyError: between on and off"),
+        (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: names another host"),
+        (BMC, {**system(), "/1/": {}}, "force_off", "NotSupportedError: offers no reset"),
+        (BMC, button_only("PoweringOff"), "power_off", "BusyError: between on and off"),
         (SHELLY, TWO_RELAYS, ALL, ["off", 7, None]),
         (SHELLY_1, TWO_RELAYS, ALL, ["on", None, None]),
         (SHELLY_2, TWO_RELAYS, "read", "SettingError: has 2 relays"),
@@ -145,7 +145,7 @@ ALL = "read watts watt_hours"
         (TASMOTA_2, tasmota({"POWER": "ON"}), "read", "SettingError: has no relay 2"),
         (TASMOTA, {"": None}, "read", "ConnectError: "),
         (TASMOTA, {"": None}, "watt_hours", "ConnectError: "),
-        (TASMOTA, {"": None}, "switch_on", "UnprovenError: "),
+        (TASMOTA, {"": None}, "power_on", "UnconfirmedError: "),
         (HOUSE, sensor("0.5", "kW"), ALL, ["on", 500, None]),
         (HOUSE, sensor("none", "kW"), "watts", [None]),
         (HOUSE, sensor("3", "Wh"), "watt_hours", [3]),
@@ -157,22 +157,22 @@ ALL = "read watts watt_hours"
     ],
 )
 def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages, methods, expected):
-    with WebServer(pages) as server:
+    with ScriptedServer(pages) as server:
         assert_result(run(device[0], {"address": server.address, **device[1]}, methods), expected)
 
 
 @pytest.mark.parametrize(
     ("device", "pages", "methods", "bodies"),
     [
-        (VM, {"": {}}, "switch_off cut", ["timeout=3600", "overrule-shutdown=1"]),
-        (VM, {"=1": (400, "unknown: overrule-shutdown"), "/stop": {}}, "cut", ["overrule-shutdown=1", ""]),
-        (BMC, system(), "switch_off cut", ['{"ResetType": "GracefulShutdown"}', '{"ResetType": "ForceOff"}']),
-        (BMC, button_only("Off"), "switch_on", ['{"ResetType": "ForceOn"}']),
-        (SHELLY, {"": {"gen": 2}}, "switch_off", ['{"id": 0, "on": false}']),
+        (VM, {"": {}}, "power_off force_off", ["timeout=3600", "overrule-shutdown=1"]),
+        (VM, {"=1": (400, "unknown: overrule-shutdown"), "/stop": {}}, "force_off", ["overrule-shutdown=1", ""]),
+        (BMC, system(), "power_off force_off", ['{"ResetType": "GracefulShutdown"}', '{"ResetType": "ForceOff"}']),
+        (BMC, button_only("Off"), "power_on", ['{"ResetType": "ForceOn"}']),
+        (SHELLY, {"": {"gen": 2}}, "power_off", ['{"id": 0, "on": false}']),
     ],
 )
 def test_http_command_uses_the_parameters_that_the_device_supports(run, device, pages, methods, bodies):
-    with WebServer(pages) as server:
+    with ScriptedServer(pages) as server:
         assert set(run(device[0], {"address": server.address, **device[1]}, methods)) == {None}
     assert server.bodies == bodies
 
@@ -181,7 +181,7 @@ def test_digest_login_without_qop_follows_rfc_2069(run):
     def md5(text):
         return hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()
 
-    with WebServer({"": (401, "", ("WWW-Authenticate", 'Digest realm="r", nonce=n, opaque="o"'))}) as server:
+    with ScriptedServer({"": (401, "", ("WWW-Authenticate", 'Digest realm="r", nonce=n, opaque="o"'))}) as server:
         assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: 401")
     response = md5(f"{md5(f'user:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
     fields = f'username="user", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
@@ -190,13 +190,13 @@ def test_digest_login_without_qop_follows_rfc_2069(run):
 
 @pytest.mark.parametrize("challenge", ["Digest realm=r", "Digest nonce=n", "Digest realm=r, nonce=n, algorithm=X"])
 def test_unusable_digest_challenge_does_not_reveal_the_password(run, challenge):
-    with WebServer({"": (401, "", ("WWW-Authenticate", challenge))}) as server:
+    with ScriptedServer({"": (401, "", ("WWW-Authenticate", challenge))}) as server:
         assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: ")
     assert set(server.logins) == {None}
 
 
 def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
-    with WebServer({}) as proxy, WebServer(MOVED) as server:
+    with ScriptedServer({}) as proxy, ScriptedServer(MOVED) as server:
         monkeypatch.setenv("http_proxy", proxy.address)
         monkeypatch.setenv("no_proxy", "")
         monkeypatch.delenv("NO_PROXY", raising=False)
@@ -256,7 +256,7 @@ def test_snmp_profile_reads_and_writes_the_values_of_its_mib(run, profile, state
         for value, expected in states.items():
             values[state] = value
             assert run("snmp", settings, "read") == [expected]
-        assert run("snmp", settings, "switch_on switch_off watts") == [None, None, None]
+        assert run("snmp", settings, "power_on power_off watts") == [None, None, None]
     assert written == commands
 
 
@@ -264,7 +264,7 @@ def test_snmp_profile_reads_and_writes_the_values_of_its_mib(run, profile, state
     ("error", "expected"),
     [
         (2, "SettingError: no outlet 3"),
-        (5, "RefusedError: SNMP error 5"),
+        (5, "CommandRejectedError: SNMP error 5"),
         *((error, "CredentialsError: right to write") for error in (4, 6, 16, 17)),
     ],
 )
@@ -281,12 +281,12 @@ def closed_port():
 
 
 def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port, monkeypatch):
-    monkeypatch.setattr(snmp, "_WAIT", 0.05)
+    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
     where = f"127.0.0.1:{closed_port}"
     pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
     assert_result(run("snmp", pdu, "read"), f"ConnectError: nothing answers SNMP at {where} ")
-    assert_result(run("snmp", pdu, "switch_on"), "UnprovenError: no answer to the command")
-    assert_result(run("proxmox", {"address": f"http://{where}", **VM[1]}, "switch_on"), "ConnectError: NewConnection")
+    assert_result(run("snmp", pdu, "power_on"), "UnconfirmedError: no answer to the command")
+    assert_result(run("proxmox", {"address": f"http://{where}", **VM[1]}, "power_on"), "ConnectError: NewConnection")
     assert_result(run("mqtt", {"broker": f"mqtt://{where}", **TOPICS}, "read"), f"ConnectError: answers at {where} ")
 
 
@@ -344,13 +344,13 @@ def test_mqtt_state_comes_from_live_messages_and_not_from_retained_ones(run, set
         ("", [None, None], ["ON", "OFF"]),
         ("connect", "CredentialsError: 127.0.0.1 refuses (Not authorized)", []),
         ("subscribe", "CredentialsError: refuses (Not authorized)", []),
-        ("publish", "RefusedError: refuses to pass on the command", ["ON"]),
+        ("publish", "CommandRejectedError: refuses to pass on the command", ["ON"]),
     ],
 )
 def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, rejects, expected, payloads):
     commands = []
     with mqtt_broker([], commands, rejects=rejects) as port:
-        assert_result(run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS}, "switch_on switch_off"), expected)
+        assert_result(run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS}, "power_on power_off"), expected)
     assert commands == [("set", payload) for payload in payloads]
 
 
@@ -401,12 +401,12 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
 @pytest.mark.parametrize(
     ("code", "power", "methods", "expected", "requests"),
     [
-        (0, 0x21, "read switch_off cut", ["on", None, None], [(0, 1), (0, 2, 5), (0, 2, 0)]),
-        (0, 0x22, "read switch_on", ["off", None], [(0, 1), (0, 2, 1)]),
+        (0, 0x21, "read power_off force_off", ["on", None, None], [(0, 1), (0, 2, 5), (0, 2, 0)]),
+        (0, 0x22, "read power_on", ["off", None], [(0, 1), (0, 2, 1)]),
         *((code, 0, "read", "NotSupportedError: ", [(0, 1)]) for code in (0xC1, 0xCC)),
         *((code, 0, "read", "BusyError: ", [(0, 1)]) for code in (0xC0, 0xC3, 0xCE)),
         (0xD4, 0, "read", "CredentialsError: role Operator", [(0, 1)]),
-        (0xFF, 0, "read", "RefusedError: (Unspecified)", [(0, 1)]),
+        (0xFF, 0, "read", "CommandRejectedError: (Unspecified)", [(0, 1)]),
     ],
 )
 def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, power, methods, expected, requests):
@@ -433,57 +433,57 @@ def test_mqtts_reads_the_ca_from_the_named_secret(run, closed_port):
 @pytest.mark.parametrize(
     ("endpoints", "message"), [(None, "is there, and its Machine API is not"), (["127.0.0.77"], "none of 127.0.0.77")]
 )
-def test_talos_host_that_refuses_connections_is_not_reported_as_off(desk, tmp_path, endpoints, message):
+def test_talos_host_that_refuses_connections_is_not_reported_as_off(runner, tmp_path, endpoints, message):
     host = TalosMachine(tmp_path)
-    assert desk.switch(host, Way.OFF, node="127.0.0.77", endpoints=endpoints) is Exit.CONNECTION
-    assert message in desk.said[-1]
+    assert runner.switch(host, Action.OFF, node="127.0.0.77", endpoints=endpoints) is ExitCode.CONNECTION
+    assert message in runner.messages[-1]
 
 
-def test_talos_key_of_another_certificate_is_reported_as_a_setting_error(desk, tmp_path):
+def test_talos_key_of_another_certificate_is_reported_as_a_setting_error(runner, tmp_path):
     host = TalosMachine(tmp_path)
-    assert desk.switch(host, Way.OFF, host.secrets | {"tls.key": host.wrong["tls.key"]}) is Exit.SETTING
-    assert 'tls.crt and tls.key of Secret "device"' in desk.said[-1]
+    assert runner.switch(host, Action.OFF, host.secrets | {"tls.key": host.wrong["tls.key"]}) is ExitCode.SETTING
+    assert 'tls.crt and tls.key of Secret "device"' in runner.messages[-1]
 
 
-def test_unmounted_secret_is_not_read_from_the_working_directory(desk, tmp_path, monkeypatch):
+def test_unmounted_secret_is_not_read_from_the_working_directory(runner, tmp_path, monkeypatch):
     (tmp_path / "password").write_text("not the Secret")
     monkeypatch.chdir(tmp_path)
-    assert desk.tools({}).optional_secret("other", "password") is None
+    assert runner.context({}).optional_secret("other", "password") is None
 
 
 @pytest.mark.parametrize(("command", "expected"), [(None, "systemctl poweroff"), ("halt -p", "halt -p")])
-def test_ssh_runs_the_configured_command_or_poweroff(desk, tmp_path, command, expected):
+def test_ssh_runs_the_configured_command_or_poweroff(runner, tmp_path, command, expected):
     with SshMachine(tmp_path) as host:
         host.machine.refusing = True
-        desk.switch(host, Way.OFF, command=command)
-    assert expected in host.said[0]
+        runner.switch(host, Action.OFF, command=command)
+    assert expected in host.received_commands[0]
 
 
-def test_invalid_ssh_settings_send_no_command(desk, tmp_path, closed_port):
+def test_invalid_ssh_settings_send_no_command(runner, tmp_path, closed_port):
     with SshMachine(tmp_path) as host:
-        assert desk.switch(host, Way.OFF, {"ssh-privatekey": "not-a-key"}) is Exit.SETTING
-        assert desk.switch(host, Way.OFF, hostKey="ssh-ed25519 AAAAAAAA") is Exit.SETTING
-        assert desk.switch(host, Way.ON, host.wrong, otherHost=True, command="true") is Exit.CREDENTIALS
-        assert desk.switch(host, Way.OFF, port=closed_port) is Exit.CONNECTION
-        assert host.said == []
+        assert runner.switch(host, Action.OFF, {"ssh-privatekey": "not-a-key"}) is ExitCode.SETTING
+        assert runner.switch(host, Action.OFF, hostKey="ssh-ed25519 AAAAAAAA") is ExitCode.SETTING
+        assert runner.switch(host, Action.ON, host.wrong, otherHost=True, command="true") is ExitCode.CREDENTIALS
+        assert runner.switch(host, Action.OFF, port=closed_port) is ExitCode.CONNECTION
+        assert host.received_commands == []
 
 
 @pytest.mark.parametrize(
     ("status", "other_host", "code", "message"),
     [
-        (126, True, Exit.REFUSED, "ended with 126: last: check the rights of root"),
-        (127, False, Exit.REFUSED, "ended with 127: last: check the rights of root"),
-        (1, False, Exit.UNPROVEN, "ended with 1: last"),
-        (None, True, Exit.UNPROVEN, "ended with None"),
-        (None, False, Exit.UNPROVEN, "took the command to go off"),
+        (126, True, ExitCode.REJECTED, "ended with 126: last: check the rights of root"),
+        (127, False, ExitCode.REJECTED, "ended with 127: last: check the rights of root"),
+        (1, False, ExitCode.UNCONFIRMED, "ended with 1: last"),
+        (None, True, ExitCode.UNCONFIRMED, "ended with None"),
+        (None, False, ExitCode.UNCONFIRMED, "took the command to go off"),
     ],
 )
-def test_ssh_exit_status_shows_whether_the_command_may_have_run(desk, tmp_path, status, other_host, code, message):
+def test_ssh_exit_status_shows_whether_the_command_may_have_run(runner, tmp_path, status, other_host, code, message):
     class Failing(SshMachine):
         async def _run(self, process):
             process.stderr.write("first\nsecond\nthird\nlast\n")
             process.close() if status is None else process.exit(status)
 
     with Failing(tmp_path) as host:
-        assert desk.switch(host, Way.OFF, command="halt", otherHost=other_host) is code
-    assert message in desk.said[-1]
+        assert runner.switch(host, Action.OFF, command="halt", otherHost=other_host) is code
+    assert message in runner.messages[-1]

@@ -10,15 +10,15 @@ import sys
 from urllib.parse import parse_qs, quote, quote_plus, urlsplit
 
 import pytest
+from devices.http import Tasmota
+from devices.ssh import SshMachine
 from hypothesis import given
 from hypothesis import strategies as st
-from partners.http import Tasmota
-from partners.ssh import SshMachine
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import Exit
-from homelab_autoscaler.power.order import ENV_MESSAGE, ENV_ORDER, ENV_SECRETS, PowerOrder, Step, Way
+from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.redaction import RedactedStream, Redactor
+from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
 
 PASSWORD = "Xq7z  Wv9k&<\"'/\\+ü😀Jm4p"
 FRAGMENTS = ("Xq7z", "Wv9k", "Jm4p")
@@ -97,27 +97,27 @@ def assert_no_secret(output):
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_password_echoed_by_a_device_is_not_in_the_message(desk, tmp_path, page):
+def test_password_echoed_by_a_device_is_not_in_the_message(runner, tmp_path, page):
     with EchoingPlug(tmp_path, PAGES[page]) as plug:
-        assert desk.switch(plug, Way.ASK) is Exit.REFUSED
-    assert "answered 404" in desk.said[-1]
-    assert_no_secret(desk.said[-1])
+        assert runner.switch(plug, Action.QUERY) is ExitCode.REJECTED
+    assert "answered 404" in runner.messages[-1]
+    assert_no_secret(runner.messages[-1])
 
 
-def test_key_printed_by_an_ssh_command_is_not_in_the_message(desk, tmp_path):
+def test_key_printed_by_an_ssh_command_is_not_in_the_message(runner, tmp_path):
     class Leaking(SshMachine):
         async def _run(self, process):
             process.stderr.write("." * 100 + self.secrets["ssh-privatekey"].splitlines()[2])
             process.exit(1)
 
     with Leaking(tmp_path) as host:
-        assert desk.switch(host, Way.OFF) is Exit.REFUSED
-    assert "...***: check" in desk.said[-1]
+        assert runner.switch(host, Action.OFF) is ExitCode.REJECTED
+    assert "...***: check" in runner.messages[-1]
 
 
-def test_termination_message_is_redacted_before_it_is_truncated(desk):
-    tools = desk.tools({"password": PASSWORD})
-    assert_no_secret(run.last_words(Exit.REFUSED, "." * 380 + tools.secret("device", "password"), tools))
+def test_termination_message_is_redacted_before_it_is_truncated(runner):
+    tools = runner.context({"password": PASSWORD})
+    assert_no_secret(run.termination_message(ExitCode.REJECTED, "." * 380 + tools.secret("device", "password"), tools))
 
 
 LEAKING_DRIVER = """
@@ -138,17 +138,17 @@ sys.exit(run.main(os.environ, asks=True))
 """
 
 
-def test_job_redacts_stdout_logs_tracebacks_and_termination_message(desk, tmp_path):
-    desk.tools({"password": PASSWORD})
+def test_job_redacts_stdout_logs_tracebacks_and_termination_message(runner, tmp_path):
+    runner.context({"password": PASSWORD})
     environment = {
         **os.environ,
-        ENV_ORDER: PowerOrder(Way.ASK, (Step("plug", {}),), 60).text(),
+        ENV_REQUEST: PowerRequest(Action.QUERY, (DriverStep("plug", {}),), 60).to_json(),
         ENV_SECRETS: str(tmp_path / "device"),
         ENV_MESSAGE: str(tmp_path / "message"),
     }
     command = [sys.executable, "-c", LEAKING_DRIVER]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == Exit.REFUSED
+    assert done.returncode == ExitCode.REJECTED
     assert "Traceback" in done.stderr
     for output in (done.stdout, done.stderr, (tmp_path / "message").read_text()):
         assert_no_secret(output)

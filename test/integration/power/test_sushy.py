@@ -1,14 +1,14 @@
-"""The Redfish driver and a BMC that others wrote: slow, behind TLS and a password."""
+"""The Redfish driver against the sushy-tools emulator, with TLS, authentication and delayed power changes."""
 
 import hashlib
 import ssl
 
 import pytest
-from partners.sushy import SushyBmc
+from devices.sushy import SushyBmc
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import Exit
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.request import Action
 
 
 @pytest.fixture
@@ -18,22 +18,24 @@ def bmc(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_slow_bmc_is_looked_at_until_its_machine_follows(desk, bmc):
+def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
     trusted = {**bmc.secrets, "ca.crt": bmc.authority}
-    desk.clock = run.JobClock()
-    assert desk.switch(bmc, Way.ON, trusted) is Exit.DONE, desk.said
-    assert "went on, as its device says" in desk.said[-1]
+    runner.clock = run.JobClock()
+    assert runner.switch(bmc, Action.ON, trusted) is ExitCode.DONE, runner.messages
+    assert "went on, as its device says" in runner.messages[-1]
 
 
-def test_a_certificate_is_judged_as_the_slot_says(desk, bmc):
-    assert desk.switch(bmc, Way.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is Exit.CREDENTIALS
-    assert "is not the expected one" in desk.said[-1]
+def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bmc):
+    assert runner.switch(bmc, Action.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is ExitCode.CREDENTIALS
+    assert "is not the expected one" in runner.messages[-1]
     der = ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", bmc.port)))
     pinned = {"caSecretName": None, "certificateSha256": hashlib.sha256(der).hexdigest()}
-    assert desk.switch(bmc, Way.OFF, **pinned) is Exit.DONE, desk.said
-    assert desk.switch(bmc, Way.OFF, **{**pinned, "certificateSha256": "0" * 64}) is Exit.CREDENTIALS, desk.said
-    assert desk.switch(bmc, Way.OFF, caSecretName=None, insecureSkipVerify=True) is Exit.DONE
+    assert runner.switch(bmc, Action.OFF, **pinned) is ExitCode.DONE, runner.messages
+    assert runner.switch(bmc, Action.OFF, **{**pinned, "certificateSha256": "0" * 64}) is ExitCode.CREDENTIALS, (
+        runner.messages
+    )
+    assert runner.switch(bmc, Action.OFF, caSecretName=None, insecureSkipVerify=True) is ExitCode.DONE
     wrong = {"username": "admin", "password": "an0ther"}
-    assert desk.switch(bmc, Way.OFF, wrong, **pinned) is Exit.CREDENTIALS
-    assert desk.switch(bmc, Way.OFF, **pinned, system="rack-9") is Exit.SETTING
-    assert 'no system "rack-9": set system to one of rack-1' in desk.said[-1]
+    assert runner.switch(bmc, Action.OFF, wrong, **pinned) is ExitCode.CREDENTIALS
+    assert runner.switch(bmc, Action.OFF, **pinned, system="rack-9") is ExitCode.SETTING
+    assert 'no system "rack-9": set system to one of rack-1' in runner.messages[-1]

@@ -7,12 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
-from partners.talos import TalosMachine
+from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import tls_tunnel
-from homelab_autoscaler.power.driver import Exit
+from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.power.request import Action
 
 EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
 GOAWAY_FRAME = b"\0\0\x08\x07\0\0\0\0\0" + b"\0" * 8
@@ -64,7 +64,7 @@ def test_call_times_out_when_the_server_does_not_respond(connection):
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
 
 
-def test_another_process_that_connects_first_does_not_get_the_connection(desk, tmp_path, monkeypatch):
+def test_another_process_that_connects_first_does_not_get_the_connection(runner, tmp_path, monkeypatch):
     open_channel = grpc.insecure_channel
     intrude = "import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect('\\0' + sys.argv[1]); s.send(b'x' * 99)"
 
@@ -75,5 +75,5 @@ def test_another_process_that_connects_first_does_not_get_the_connection(desk, t
     monkeypatch.setattr(grpc, "insecure_channel", open_channel_after_intruder)
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        assert desk.switch(machine, Way.OFF) is Exit.DONE
+        assert runner.switch(machine, Action.OFF) is ExitCode.DONE
         assert machine.commands() == ["off"]

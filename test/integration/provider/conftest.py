@@ -1,4 +1,4 @@
-"""A pool in a memory store and a provider that serves it over the loopback interface."""
+"""Fixtures for a pool in a `MemoryStore` and a provider that serves it on loopback."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime.clock import SystemClock
 
 
-class Fixture:
-    """Declares objects of a pool."""
+class PoolBuilder:
+    """Creates and inspects the objects of a test pool."""
 
     def __init__(self, store):
         self.store = store
@@ -45,7 +45,7 @@ class Fixture:
     def claims(self):
         return self.store.all(NodeClaim)
 
-    def wanted(self):
+    def requested_slots(self):
         return sorted(claim.slot_name for claim in self.claims() if claim.wants_machine)
 
 
@@ -55,21 +55,21 @@ def store():
 
 
 @pytest.fixture
-def declared(store):
-    pool = Fixture(store)
-    pool.group()
+def pool(store):
+    builder = PoolBuilder(store)
+    builder.group()
     for number in range(3):
-        pool.slot(f"w{number}")
-    return pool
+        builder.slot(f"w{number}")
+    return builder
 
 
 @pytest.fixture
-def served(declared):
-    with serve(declared.store) as provider:
-        yield provider
+def provider(pool):
+    with serve(pool.store) as running:
+        yield running
 
 
 @pytest.fixture
-def stub(served):
-    with served.stub() as client:
+def stub(provider):
+    with provider.stub() as client:
         yield client

@@ -30,27 +30,27 @@ def connect(served):
 
 
 @pytest.fixture
-def client_context(served, tmp_path):
-    secret = served.store.get(Secret, f"{served.server.options.service}-client", NAMESPACE)
+def client_context(provider, tmp_path):
+    secret = provider.store.get(Secret, f"{provider.server.options.service}-client", NAMESPACE)
     for entry in secret.data:
-        (tmp_path / entry).write_bytes(secret.entry(entry))
+        (tmp_path / entry).write_bytes(secret.decode_entry(entry))
     context = ssl.create_default_context(cafile=str(tmp_path / "ca.crt"))
     context.load_cert_chain(tmp_path / "tls.crt", tmp_path / "tls.key")
     context.set_alpn_protocols(["h2"])
     return context
 
 
-def test_unfinished_handshakes_do_not_block_a_new_client(served):
+def test_unfinished_handshakes_do_not_block_a_new_client(provider):
     with contextlib.ExitStack() as stack:
         for _ in range(64):
-            stack.enter_context(connect(served))
-        assert group_ids(stack.enter_context(served.stub())) == ["lab"]
+            stack.enter_context(connect(provider))
+        assert group_ids(stack.enter_context(provider.stub())) == ["lab"]
 
 
-def test_connections_over_the_limit_are_closed_and_open_ones_keep_working(served, stub):
+def test_connections_over_the_limit_are_closed_and_open_ones_keep_working(provider, stub):
     assert group_ids(stub) == ["lab"]
     with contextlib.ExitStack() as stack:
-        connections = [stack.enter_context(connect(served)) for _ in range(MAX_CONNECTIONS + 8)]
+        connections = [stack.enter_context(connect(provider)) for _ in range(MAX_CONNECTIONS + 8)]
         assert connections[-1].recv(1) == b""
         assert group_ids(stub) == ["lab"]
 
@@ -76,14 +76,14 @@ def test_size_limit_applies_after_decompression(stub):
     assert caught.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
 
 
-def test_reads_are_answered_while_other_calls_wait_for_the_api_server(served, stub):
+def test_reads_are_answered_while_other_calls_wait_for_the_api_server(provider, stub):
     blocked, resume = threading.Semaphore(0), threading.Event()
 
     def block():
         blocked.release()
         resume.wait(20)
 
-    served.store.faults.append(Fault(verb="list", kind=Group, meanwhile=block, times=16))
+    provider.store.faults.append(Fault(verb="list", kind=Group, before=block, times=16))
     calls = [stub.Refresh.future(pb.RefreshRequest(), timeout=30) for _ in range(16)]
     try:
         assert all(blocked.acquire(timeout=10) for _ in calls)
@@ -94,8 +94,8 @@ def test_reads_are_answered_while_other_calls_wait_for_the_api_server(served, st
 
 
 @pytest.mark.parametrize("data", [b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\0" * 100], ids=["HTTP/1.1", "zeros"])
-def test_connection_with_another_protocol_is_closed(served, stub, client_context, data):
-    with client_context.wrap_socket(connect(served), server_hostname="127.0.0.1") as connection:
+def test_connection_with_another_protocol_is_closed(provider, stub, client_context, data):
+    with client_context.wrap_socket(connect(provider), server_hostname="127.0.0.1") as connection:
         connection.sendall(data)
         with contextlib.suppress(ConnectionError):
             while connection.recv(4096):
@@ -108,20 +108,20 @@ def test_connection_with_another_protocol_is_closed(served, stub, client_context
     [("NodeGroupTargetSize", grpc.StatusCode.INTERNAL), ("Unknown", grpc.StatusCode.UNIMPLEMENTED)],
     ids=["malformed message", "unknown method"],
 )
-def test_invalid_call_fails_without_affecting_the_connection(served, method, code):
-    with served.channel() as channel:
+def test_invalid_call_fails_without_affecting_the_connection(provider, method, code):
+    with provider.channel() as channel:
         with pytest.raises(grpc.RpcError) as caught:
             channel.unary_unary(f"/{SERVICE_NAME}/{method}")(b"\xff\xff\xff", timeout=5)
         assert caught.value.code() is code
         assert group_ids(pb_grpc.CloudProviderStub(channel)) == ["lab"]
 
 
-def test_call_without_a_deadline_is_served(declared, stub):
+def test_call_without_a_deadline_is_served(pool, stub):
     stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1))
-    assert len(declared.wanted()) == 1
+    assert len(pool.requested_slots()) == 1
 
 
-def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(declared):
+def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(pool):
     started, resume = threading.Event(), threading.Event()
 
     def block():
@@ -131,12 +131,12 @@ def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(declared):
     def is_rejected():
         return stub.Cleanup.future(pb.CleanupRequest(), timeout=5).code() is not grpc.StatusCode.OK
 
-    with serve(declared.store) as served, served.stub() as stub:
-        declared.store.faults.append(Fault(verb="create", kind=NodeClaim, meanwhile=block))
+    with serve(pool.store) as served, served.stub() as stub:
+        pool.store.faults.append(Fault(verb="create", kind=NodeClaim, before=block))
         call = stub.NodeGroupIncreaseSize.future(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=10)
         assert started.wait(10)
         served.stop.set()
         eventually(is_rejected)
         resume.set()
         call.result(10)
-    assert len(declared.wanted()) == 1
+    assert len(pool.requested_slots()) == 1

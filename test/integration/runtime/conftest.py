@@ -1,4 +1,4 @@
-"""Managers in threads, and names that no other test uses."""
+"""Fixtures that run managers in threads and provide unique names."""
 
 import contextlib
 import threading
@@ -11,8 +11,8 @@ from homelab_autoscaler.runtime.testing import MutationDetector
 from kube_sandbox.testing import running_api_server
 
 
-class Running:
-    """A manager in a thread."""
+class RunningManager:
+    """A manager that runs in a thread."""
 
     def __init__(self, manager):
         self.manager = manager
@@ -28,7 +28,7 @@ class Running:
     def _run(self):
         try:
             self.manager.run(self.stop)
-        except Exception as error:  # noqa: BLE001 - handed to the test
+        except Exception as error:  # noqa: BLE001 - checked by the test
             self.error = error
 
     def end(self):
@@ -41,23 +41,23 @@ class Running:
 
 @pytest.fixture
 def manager_for():
-    """Makes managers in threads, from options or as they are, and ends them."""
+    """Return a factory for managers in threads, and stop them after the test."""
     running = []
 
     def make(config, *, manager=None, **options):
-        one = Running(manager or Manager(ManagerOptions(config=config, **options)))
-        running.append(one)
-        return one
+        runner = RunningManager(manager or Manager(ManagerOptions(config=config, **options)))
+        running.append(runner)
+        return runner
 
     yield make
-    for one in running:
-        if one.thread.ident:
-            one.end()
+    for runner in running:
+        if runner.thread.ident:
+            runner.end()
 
 
 @pytest.fixture
 def config(control_plane):
-    """How the runtime reaches the control plane, as its administrator."""
+    """Return the administrator's client configuration for the control plane."""
     return load_config(str(control_plane.kubeconfig))
 
 
@@ -75,13 +75,13 @@ def unique():
 
 @pytest.fixture
 def namespaces(control_plane):
-    """Makes so many namespaces of this test's own, beside `namespace`."""
+    """Return a function that creates additional namespaces for this test."""
     with contextlib.ExitStack() as stack:
         yield lambda count: [stack.enter_context(control_plane.namespace()) for _ in range(count)]
 
 
 @pytest.fixture
 def embedded():
-    """An embedded API server of this test's own, with fault injection."""
+    """Start a dedicated sandbox API server that supports fault injection."""
     with running_api_server() as server:
         yield server

@@ -1,4 +1,4 @@
-"""The runtime against an API server, embedded or real."""
+"""Tests the runtime against the sandbox or a real API server."""
 
 import base64
 import threading
@@ -61,10 +61,7 @@ def pod_body(name, namespace, **labels):
     }
 
 
-# --- client -----------------------------------------------------------------------------------------------------------
-
-
-def test_an_object_is_created_read_changed_and_deleted(client, namespace):
+def test_create_get_patch_and_delete(client, namespace):
     created = client.create(job("j", namespace, step="one"))
     assert created.uid
     assert client.get(Job, "j", namespace).metadata.labels["step"] == "one"
@@ -75,7 +72,7 @@ def test_an_object_is_created_read_changed_and_deleted(client, namespace):
         client.get(Job, "j", namespace)
 
 
-def test_a_name_that_is_taken_and_a_name_that_is_free_are_told_apart(client, namespace):
+def test_already_exists_and_not_found_raise_different_errors(client, namespace):
     client.create(job("j", namespace))
     with pytest.raises(AlreadyExistsError):
         client.create(job("j", namespace))
@@ -83,13 +80,13 @@ def test_a_name_that_is_taken_and_a_name_that_is_free_are_told_apart(client, nam
         client.delete(Job, "other", namespace)
 
 
-def test_an_object_that_breaks_its_schema_is_refused_with_its_fields(client, namespace):
+def test_invalid_object_is_rejected_with_field_causes(client, namespace):
     with pytest.raises(InvalidError) as caught:
         client.create(Job.from_json({"metadata": {"name": "Not_A_Name", "namespace": namespace}}))
     assert any(field == "metadata.name" for _, field, _ in caught.value.causes())
 
 
-def test_every_sort_of_patch_works_on_a_built_in_kind(client, unique):
+def test_all_patch_types_work_on_a_built_in_kind(client, unique):
     client.create(CoreNode(metadata=ObjectMeta(name=unique)))
     client.patch(CoreNode, unique, None, MergePatch({"metadata": {"labels": {"a": "1"}}}))
     client.patch(CoreNode, unique, None, StrategicMergePatch({"metadata": {"labels": {"b": "2"}}}))
@@ -104,7 +101,7 @@ def test_every_sort_of_patch_works_on_a_built_in_kind(client, unique):
 
 
 @pytest.mark.requirement("RUNTIME-37")
-def test_applying_a_field_of_another_manager_conflicts_unless_forced(client, unique):
+def test_apply_conflicts_with_another_field_manager_unless_forced(client, unique):
     client.create(CoreNode(metadata=ObjectMeta(name=unique)))
 
     def applied(value, manager, **options):
@@ -118,7 +115,7 @@ def test_applying_a_field_of_another_manager_conflicts_unless_forced(client, uni
     client.delete(CoreNode, unique)
 
 
-def test_preconditions_protect_another_object_of_the_same_name(client, namespace):
+def test_preconditions_protect_a_recreated_object(client, namespace):
     first = client.create(job("j", namespace))
     client.delete(Job, "j", namespace, propagation="Background")
     second = client.create(job("j", namespace))
@@ -132,7 +129,7 @@ def test_preconditions_protect_another_object_of_the_same_name(client, namespace
 
 
 @pytest.mark.requirement("RUNTIME-38")
-def test_a_status_is_written_once_and_not_again_without_a_change(client, unique):
+def test_unchanged_status_is_not_written_again(client, unique):
     node = client.create(CoreNode(metadata=ObjectMeta(name=unique)))
     written = client.patch_status(node, {"capacity": {"cpu": "4"}})
     assert written.metadata.resource_version != node.metadata.resource_version
@@ -143,18 +140,18 @@ def test_a_status_is_written_once_and_not_again_without_a_change(client, unique)
 
 
 @pytest.mark.requirement("RUNTIME-2")
-def test_a_long_list_comes_in_pages(client, namespace, monkeypatch):
+def test_long_list_is_paginated(client, namespace, monkeypatch):
     for number in range(7):
         client.create(job(f"j{number}", namespace))
-    asked = []
-    client.on_answer(lambda *answer: asked.append(answer))
+    responses = []
+    client.on_answer(lambda *answer: responses.append(answer))
     monkeypatch.setattr("homelab_autoscaler.runtime.client.client.PAGE_SIZE", 3)
     assert {entry.name for entry in client.list(Job, namespace).items} == {f"j{number}" for number in range(7)}
-    assert len(asked) == 3
+    assert len(responses) == 3
     assert client.list(Job, namespace, field_selector="metadata.name=j3").items[0].name == "j3"
 
 
-def test_an_eviction_ends_the_pod_and_a_wrong_uid_does_not(client, namespace):
+def test_eviction_deletes_the_pod_only_if_the_uid_matches(client, namespace):
     pod = client.create_json(Pod, pod_body("p", namespace), namespace)
     other = Pod(metadata=ObjectMeta(name="p", namespace=namespace, uid="00000000-0000-0000-0000-000000000000"))
     try:
@@ -162,18 +159,15 @@ def test_an_eviction_ends_the_pod_and_a_wrong_uid_does_not(client, namespace):
             client.evict(other)
         client.evict(pod, grace_period=0)
     except BadRequestError:
-        # A server from before 1.22 does not know this version of the Eviction.
+        # Servers before 1.22 do not support policy/v1 Evictions.
         assert client.get(Pod, "p", namespace).uid == pod.uid
         return
     with pytest.raises(NotFoundError):
         client.get(Pod, "p", namespace)
 
 
-# --- cache ------------------------------------------------------------------------------------------------------------
-
-
 @pytest.mark.parametrize("streaming", [True, False])
-def test_the_cache_follows_the_server(config, client, namespace, streaming):
+def test_cache_follows_creates_updates_and_deletes(config, client, namespace, streaming):
     client.create(job("before", namespace))
     transport = Transport(config, SystemClock())
     cache = Cache(transport, SystemClock(), options=ReflectorOptions(streaming_list=streaming))
@@ -200,19 +194,16 @@ def test_the_cache_follows_the_server(config, client, namespace, streaming):
     assert not thread.is_alive()
 
 
-# --- controller and manager -------------------------------------------------------------------------------------------
-
-
-class Mark:
-    """Labels every Job it is asked about, and tells it."""
+class LabelJobs:
+    """Labels each Job and records an event for it."""
 
     def __init__(self, manager):
         self.manager = manager
         self.jobs = manager.cache.lister(Job)
-        self.passes = []
+        self.requests = []
 
     def reconcile(self, request):
-        self.passes.append(request)
+        self.requests.append(request)
         found = self.jobs.get(request.name, request.namespace)
         if found is not None and "marked" not in found.metadata.labels:
             patch = MergePatch({"metadata": {"labels": {"marked": "yes"}}})
@@ -221,19 +212,19 @@ class Mark:
         return Result()
 
 
-def marking(manager_for, config, namespace, **options):
+def job_labeler(manager_for, config, namespace, **options):
     running = manager_for(config, **options)
     manager = running.manager
     manager.cache.informer(Job, namespace=namespace)
-    mark = Mark(manager)
+    mark = LabelJobs(manager)
     ControllerBuilder(manager, "mark").for_(Job, namespace=namespace).with_options(workers=2).complete(mark)
-    running.mark = mark
+    running.key = mark
     return running
 
 
-def test_a_controller_brings_objects_to_where_they_should_be(config, client, namespace, manager_for):
+def test_controller_reconciles_existing_and_new_objects(config, client, namespace, manager_for):
     client.create(job("before", namespace))
-    running = marking(manager_for, config, namespace).start()
+    running = job_labeler(manager_for, config, namespace).start()
     client.create(job("after", namespace))
     eventually(lambda: all("marked" in j.metadata.labels for j in client.list(Job, namespace).items))
     eventually(lambda: len(client.list(CoreEvent, namespace).items) >= 2)
@@ -243,7 +234,7 @@ def test_a_controller_brings_objects_to_where_they_should_be(config, client, nam
 
 
 def test_each_object_is_written_once(config, client, namespace, manager_for):
-    running = marking(manager_for, config, namespace).start()
+    running = job_labeler(manager_for, config, namespace).start()
     names = [f"j{number}" for number in range(20)]
     for name in names:
         client.create(job(name, namespace))
@@ -255,17 +246,17 @@ def test_each_object_is_written_once(config, client, namespace, manager_for):
 
 
 @pytest.mark.requirement("RUNTIME-72")
-def test_the_second_manager_leads_when_the_first_has_stopped(config, client, namespace, manager_for):
+def test_standby_becomes_leader_after_the_leader_stops(config, client, namespace, manager_for):
     def candidate():
         election = LeaderElectionOptions(name="lock", namespace=namespace, retry_period=0.2)
-        return marking(manager_for, config, namespace, leader_election=election)
+        return job_labeler(manager_for, config, namespace, leader_election=election)
 
     first = candidate().start()
     eventually(first.manager.leadership.is_leader)
     second = candidate().start()
     client.create(job("one", namespace))
     eventually(lambda: "marked" in client.get(Job, "one", namespace).metadata.labels)
-    assert second.mark.passes == []
+    assert second.key.requests == []
     assert first.end() is None
     assert client.get(Lease, "lock", namespace).spec.holder_identity in {"", second.manager.leadership.identity}
     eventually(second.manager.leadership.is_leader)
@@ -275,19 +266,16 @@ def test_the_second_manager_leads_when_the_first_has_stopped(config, client, nam
 
 
 @pytest.mark.requirement("RUNTIME-80")
-def test_no_thread_outlives_its_manager(config, namespace, manager_for):
+def test_all_threads_end_when_the_manager_stops(config, namespace, manager_for):
     before = set(threading.enumerate())
-    running = marking(manager_for, config, namespace, health_address="127.0.0.1:0").start()
+    running = job_labeler(manager_for, config, namespace, health_address="127.0.0.1:0").start()
     eventually(lambda: any(thread.name.startswith("mark/worker") for thread in threading.enumerate()))
     running.end()
     eventually(lambda: {thread for thread in threading.enumerate() if thread.is_alive()} <= before)
 
 
-# --- webhooks ---------------------------------------------------------------------------------------------------------
-
-
 @pytest.mark.requirement("RUNTIME-93")
-def test_a_webhook_with_made_certificates_denies_by_field(config, client, namespace, unique):
+def test_webhook_with_managed_certificates_denies_with_field_causes(config, client, namespace, unique):
     metrics = Metrics()
     clock = SystemClock()
     options = ManagedCertificatesOptions(

@@ -1,4 +1,4 @@
-"""The example operator does what its first lines say, on any control plane: it is what people start from."""
+"""Tests the example operator in examples/mirror on any control plane."""
 
 import contextlib
 import importlib.util
@@ -14,17 +14,18 @@ from homelab_autoscaler.runtime.testing import eventually
 EXAMPLE = Path(__file__).parents[3] / "examples" / "mirror"
 
 
-def load():
+def import_example():
     spec = importlib.util.spec_from_file_location("mirror_example", EXAMPLE / "mirror.py")
-    module = sys.modules["mirror_example"] = importlib.util.module_from_spec(spec)  # types are resolved by its name
+    # pydantic resolves type annotations through sys.modules.
+    module = sys.modules["mirror_example"] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
 
 
-example = load()
+example = import_example()
 
 
-class World:
+class MirrorEnvironment:
     def __init__(self, client, namespace, others):
         self.client = client
         self.namespace = namespace
@@ -42,7 +43,7 @@ class World:
         return self.client.create_json(example.Mirror, body, self.namespace)
 
     def copies(self, name):
-        """The data of each copy by namespace."""
+        """Return the data of each copy by namespace."""
         found = {}
         for namespace in self.others:
             with contextlib.suppress(NotFoundError):
@@ -65,10 +66,10 @@ def world(control_plane, config, client, namespace, manager_for, namespaces):
     control_plane.install_crds(EXAMPLE / "crd.yaml")
     others = namespaces(2)
     manager_for(config, manager=example.build(ManagerOptions(config=config))).start()
-    return World(client, namespace, others)
+    return MirrorEnvironment(client, namespace, others)
 
 
-def test_copies_follow_their_source_come_back_and_go_with_the_mirror(world):
+def test_copies_are_updated_recreated_and_deleted_with_the_mirror(world):
     w = world
     w.config_map("settings", color="blue")
     w.mirror("m", "settings", [*w.others, w.namespace])
@@ -87,7 +88,7 @@ def test_copies_follow_their_source_come_back_and_go_with_the_mirror(world):
     assert any(e.reason == "Copied" for e in w.client.list(CoreEvent, w.namespace).items)
 
 
-def test_a_missing_source_is_told_and_its_creation_heals_the_mirror(world):
+def test_missing_source_is_reported_until_it_is_created(world):
     w = world
     w.mirror("m", "later", w.others)
     eventually(lambda: w.ready("m") == ("False", "SourceMissing", 0))
@@ -95,7 +96,7 @@ def test_a_missing_source_is_told_and_its_creation_heals_the_mirror(world):
     eventually(lambda: w.ready("m") == ("True", "Copied", 2))
 
 
-def test_a_missing_namespace_is_named_and_the_other_copies_are_made(world):
+def test_missing_namespace_is_reported_and_other_copies_are_created(world):
     w = world
     w.config_map("settings", color="blue")
     w.mirror("m", "settings", [*w.others, f"{w.namespace}-none"])

@@ -1,4 +1,4 @@
-"""The runtime on an API server that is busy, broken or away."""
+"""Tests the runtime against an API server that is overloaded, failing or unreachable."""
 
 import threading
 
@@ -28,18 +28,18 @@ from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.testing import running_api_server
 
-QUICK = RetryPolicy(base=0.01, cap=0.02)
+FAST_RETRY = RetryPolicy(base=0.01, cap=0.02)
 
 
 @pytest.fixture
 def client(embedded):
-    client = Client(load_config(str(embedded.kubeconfig)), SystemClock(), retry=QUICK)
+    client = Client(load_config(str(embedded.kubeconfig)), SystemClock(), retry=FAST_RETRY)
     yield client
     client.close()
 
 
 @pytest.fixture
-def quiet():
+def captured_logs():
     with structlog.testing.capture_logs() as logs:
         yield logs
 
@@ -48,14 +48,14 @@ def node(name, **labels):
     return CoreNode(metadata=ObjectMeta(name=name, labels=labels))
 
 
-def stored(embedded):
-    """Name and version of every node, as the server has them."""
+def server_versions(embedded):
+    """Return the resourceVersion of each Node on the server, by name."""
     items = embedded.client().list("/api/v1/nodes")["items"]
     return {item["metadata"]["name"]: item["metadata"]["resourceVersion"] for item in items}
 
 
-class Following:
-    """A cache of nodes that follows a server."""
+class NodeCache:
+    """A running cache of Nodes."""
 
     def __init__(self, embedded, **options):
         self.config = load_config(str(embedded.kubeconfig))
@@ -82,16 +82,16 @@ class Following:
 
 
 @pytest.fixture
-def following(embedded, quiet):
-    made = []
+def start_cache(embedded, captured_logs):
+    caches = []
 
     def make(**options):
-        made.append(Following(embedded, **options))
-        return made[-1]
+        caches.append(NodeCache(embedded, **options))
+        return caches[-1]
 
     yield make
-    for one in made:
-        one.end()
+    for cache in caches:
+        cache.end()
 
 
 @pytest.mark.requirement("RUNTIME-18")
@@ -110,11 +110,11 @@ def following(embedded, quiet):
     ],
     ids=lambda fault: f"{fault.kind}-{fault.verb}",
 )
-def test_the_cache_ends_up_equal_to_the_server(embedded, client, following, fault):
+def test_cache_converges_despite_list_and_watch_faults(embedded, client, start_cache, fault):
     for number in range(4):
         client.create(node(f"before{number}"))
     embedded.add_fault(fault)
-    follower = following(options=ReflectorOptions(streaming_list=fault.verb != "list"))
+    follower = start_cache(options=ReflectorOptions(streaming_list=fault.verb != "list"))
     if fault.verb == "list":
         eventually(follower.informer.has_synced)
         embedded.clear_faults()
@@ -122,13 +122,13 @@ def test_the_cache_ends_up_equal_to_the_server(embedded, client, following, faul
         client.create(node(f"n{number}"))
         client.patch(CoreNode, f"n{number}", None, MergePatch({"metadata": {"labels": {"turn": "two"}}}))
     client.delete(CoreNode, "n3")
-    eventually(lambda: follower.state() == stored(embedded), 20, what="cache equals server")
+    eventually(lambda: follower.state() == server_versions(embedded), 20, what="cache equals server")
     eventually(lambda: follower.informer.pending == 0)
 
 
 @pytest.mark.requirement("FAULT-21", "FIELD-65", "RUNTIME-17")
-def test_a_watch_that_falls_silent_is_noticed_and_replaced(embedded, client, following):
-    follower = following(inactivity=0.3)
+def test_stalled_watch_is_detected_and_reopened(embedded, client, start_cache):
+    follower = start_cache(inactivity=0.3)
     eventually(follower.informer.has_synced)
     embedded.add_fault(Fault(kind="watch-stall", resource="nodes", seconds=30, count=1))
     client.create(node("unseen"))
@@ -136,25 +136,22 @@ def test_a_watch_that_falls_silent_is_noticed_and_replaced(embedded, client, fol
 
 
 @pytest.mark.slow
-def test_a_server_that_comes_back_with_nothing_is_believed(quiet):
+def test_cache_is_replaced_when_the_server_restarts_empty(captured_logs):
     with running_api_server() as first:
         port = int(first.url.rsplit(":", 1)[1])
-        client = Client(load_config(str(first.kubeconfig)), SystemClock(), retry=QUICK)
+        client = Client(load_config(str(first.kubeconfig)), SystemClock(), retry=FAST_RETRY)
         for number in range(5):
             client.create(node(f"old{number}"))
-        follower = Following(first, options=ReflectorOptions(watch_timeout=3))
+        follower = NodeCache(first, options=ReflectorOptions(watch_timeout=3))
         eventually(lambda: len(follower.state()) == 5)
     try:
         with running_api_server(port=port):
             client.create(node("new"))
-            eventually(lambda: set(follower.state()) == {"new"}, 30, what="the new world")
+            eventually(lambda: set(follower.state()) == {"new"}, 30, what="the cache matching the new server")
             assert follower.informer.store.rewinds == 1
     finally:
         follower.end()
         client.close()
-
-
-# --- writes -----------------------------------------------------------------------------------------------------------
 
 
 def fault_on(verb, kind, **more):
@@ -163,7 +160,7 @@ def fault_on(verb, kind, **more):
 
 @pytest.mark.requirement("FAULT-6")
 @pytest.mark.parametrize("kind", ["drop-reply", "reset"])
-def test_a_create_without_an_answer_is_told_as_unknown_and_settled_by_reading_back(embedded, client, kind):
+def test_create_without_response_raises_and_a_read_shows_the_outcome(embedded, client, kind):
     embedded.add_fault(fault_on("create", kind))
     with pytest.raises(TransportError) as caught:
         client.create(node("n1"))
@@ -181,14 +178,14 @@ def test_a_create_without_an_answer_is_told_as_unknown_and_settled_by_reading_ba
 
 
 @pytest.mark.parametrize("kind", ["drop-reply", "reset"])
-def test_a_merge_patch_without_an_answer_is_repeated_with_the_same_effect(embedded, client, kind):
+def test_merge_patch_without_response_is_retried(embedded, client, kind):
     client.create(node("n1"))
     embedded.add_fault(fault_on("patch", kind))
     patched = client.patch(CoreNode, "n1", None, MergePatch({"metadata": {"labels": {"a": "b"}}}))
     assert patched.metadata.labels["a"] == "b"
 
 
-def test_a_patch_with_a_version_whose_answer_was_lost_ends_in_a_conflict_not_in_a_second_change(embedded, client):
+def test_versioned_patch_with_lost_response_conflicts_on_retry(embedded, client):
     created = client.create(node("n1"))
     embedded.add_fault(fault_on("patch", "drop-reply"))
     body = {"metadata": {"resourceVersion": created.metadata.resource_version, "labels": {"a": "b"}}}
@@ -197,7 +194,7 @@ def test_a_patch_with_a_version_whose_answer_was_lost_ends_in_a_conflict_not_in_
     assert client.get(CoreNode, "n1").metadata.labels["a"] == "b"
 
 
-def test_a_delete_whose_answer_was_lost_finds_nothing_the_second_time(embedded, client):
+def test_delete_with_lost_response_raises_not_found_on_retry(embedded, client):
     client.create(node("n1"))
     embedded.add_fault(fault_on("delete", "drop-reply"))
     with pytest.raises(NotFoundError):
@@ -205,28 +202,25 @@ def test_a_delete_whose_answer_was_lost_finds_nothing_the_second_time(embedded, 
 
 
 @pytest.mark.slow
-def test_a_server_that_sheds_half_of_all_requests_gets_every_write_in_the_end(embedded, quiet):
+def test_all_creates_succeed_when_half_of_the_requests_get_429(embedded, captured_logs):
     client = Client(load_config(str(embedded.kubeconfig)), SystemClock(), retry=RetryPolicy(attempts=20))
     embedded.add_fault(Fault(kind="too-many-requests", resource="nodes", verb="create", probability=0.5, retry_after=0))
     for number in range(20):
         client.create(node(f"n{number}"))
-    assert len(stored(embedded)) == 20
+    assert len(server_versions(embedded)) == 20
     client.close()
 
 
-# --- controllers ------------------------------------------------------------------------------------------------------
-
-
-class Label:
-    """Gives each node a label from a fresh look at the cache; counts its passes."""
+class LabelNodes:
+    """Labels each Node and records the requests."""
 
     def __init__(self, manager):
         self.manager = manager
         self.nodes = manager.cache.lister(CoreNode)
-        self.passes = []
+        self.requests = []
 
     def reconcile(self, request):
-        self.passes.append(request)
+        self.requests.append(request)
         found = self.nodes.get(request.name)
         if found is not None and "seen" not in found.metadata.labels:
             body = {"metadata": {"resourceVersion": found.metadata.resource_version, "labels": {"seen": "yes"}}}
@@ -234,10 +228,10 @@ class Label:
         return Result()
 
 
-def labelling(manager_for, embedded, **options):
+def node_labeler(manager_for, embedded, **options):
     running = manager_for(load_config(str(embedded.kubeconfig)), **options)
     running.manager.cache.informer(CoreNode)
-    running.label = Label(running.manager)
+    running.label = LabelNodes(running.manager)
     ControllerBuilder(running.manager, "label").for_(CoreNode).with_options(workers=3).complete(running.label)
     return running
 
@@ -255,9 +249,9 @@ def labelling(manager_for, embedded, **options):
     ],
     ids=lambda fault: fault.kind,
 )
-def test_every_object_gets_there_whatever_happens_on_the_way(embedded, client, manager_for, quiet, fault):
+def test_controller_converges_despite_patch_and_watch_faults(embedded, client, manager_for, captured_logs, fault):
     embedded.add_fault(fault)
-    running = labelling(manager_for, embedded).start()
+    running = node_labeler(manager_for, embedded).start()
     for number in range(12):
         client.create(node(f"n{number}"))
     eventually(
@@ -267,8 +261,8 @@ def test_every_object_gets_there_whatever_happens_on_the_way(embedded, client, m
 
 
 @pytest.mark.requirement("FIELD-73", "RUNTIME-68")
-def test_no_pass_runs_on_a_cache_that_has_not_seen_the_write_before(embedded, client, manager_for, quiet):
-    """Events are held back, so that the cache shows the past: without the gate each wake-up would write again."""
+def test_reconcile_waits_until_the_cache_has_the_previous_write(embedded, client, manager_for, captured_logs):
+    """Watch events are delayed, so without the consistency gate each requeue would repeat the write."""
     running = manager_for(load_config(str(embedded.kubeconfig)))
     manager = running.manager
     manager.cache.informer(CoreNode)
@@ -297,20 +291,17 @@ def test_no_pass_runs_on_a_cache_that_has_not_seen_the_write_before(embedded, cl
     assert skips > 0
 
 
-# --- leadership -------------------------------------------------------------------------------------------------------
-
-
-def electing(manager_for, embedded, lease=60, **options):
+def leader_candidate(manager_for, embedded, lease=60, **options):
     election = LeaderElectionOptions(
         name="lock", namespace="default", lease_duration=lease, renew_deadline=lease - 1, retry_period=0.1
     )
-    return labelling(manager_for, embedded, leader_election=election, **options)
+    return node_labeler(manager_for, embedded, leader_election=election, **options)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-35", "FIELD-81", "RUNTIME-74")
-def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, client, manager_for, quiet):
-    leader = electing(manager_for, embedded, lease=4).start()
+def test_leader_that_cannot_renew_stops_and_rejects_writes(embedded, client, manager_for, captured_logs):
+    leader = leader_candidate(manager_for, embedded, lease=4).start()
     eventually(leader.manager.leadership.is_leader)
     agent = Fault(kind="error", code=503, resource="*leases", verb="patch")
     embedded.add_fault(agent)
@@ -320,8 +311,8 @@ def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, clien
     embedded.clear_faults()
     with pytest.raises(LeadershipLost):
         leader.manager.client.create(node("too-late"))
-    assert "too-late" not in stored(embedded)
-    successor = electing(manager_for, embedded).start()
+    assert "too-late" not in server_versions(embedded)
+    successor = leader_candidate(manager_for, embedded).start()
     eventually(successor.manager.leadership.is_leader, 20)
     assert successor.manager.leadership.transitions == 1
     for group in (leader.manager._leaders, leader.manager._caches, leader.manager._recorders):
@@ -329,8 +320,8 @@ def test_a_leader_that_cannot_renew_ends_and_writes_nothing_more(embedded, clien
 
 
 @pytest.mark.requirement("RUNTIME-73")
-def test_a_short_outage_of_the_lease_is_survived(embedded, client, manager_for, quiet):
-    leader = electing(manager_for, embedded).start()
+def test_leader_survives_a_short_lease_outage(embedded, client, manager_for, captured_logs):
+    leader = leader_candidate(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
     embedded.add_fault(Fault(kind="error", code=503, resource="*leases", count=3))
     client.create(node("n1"))
@@ -339,8 +330,8 @@ def test_a_short_outage_of_the_lease_is_survived(embedded, client, manager_for, 
     assert leader.end() is None
 
 
-def test_jobs_of_another_namespace_do_not_reach_an_informer_of_one(embedded, client, following):
-    follower = following()
+def test_namespaced_informer_ignores_other_namespaces(embedded, client, start_cache):
+    follower = start_cache()
     informer = follower.cache.informer(Job, namespace="default")
     eventually(informer.has_synced)
     body = {"metadata": {"name": "j"}, "spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [
@@ -353,8 +344,8 @@ def test_jobs_of_another_namespace_do_not_reach_an_informer_of_one(embedded, cli
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-29", "FIELD-84")
-def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for, quiet, monkeypatch):
-    leader = electing(manager_for, embedded).start()
+def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for, captured_logs, monkeypatch):
+    leader = leader_candidate(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
     transport, unblock = leader.manager.client.transport, threading.Event()
     send = transport.request
@@ -363,8 +354,8 @@ def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for
     for thread in readers:
         thread.start()
     try:
-        renewals = len(renewed(embedded))
-        eventually(lambda: len(renewed(embedded)) >= renewals + 10)
+        renewals = len(lease_writes(embedded))
+        eventually(lambda: len(lease_writes(embedded)) >= renewals + 10)
         assert leader.manager.leadership.is_leader()
     finally:
         unblock.set()
@@ -372,5 +363,5 @@ def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for
             thread.join(20)
 
 
-def renewed(embedded):
+def lease_writes(embedded):
     return [write for write in embedded.writes() if write.resource.endswith("leases")]

@@ -1,4 +1,4 @@
-"""A manager as a process of its own: signals, a lost lease, a freeze."""
+"""Tests a manager in its own process: signals, a lost Lease and SIGSTOP."""
 
 import signal
 import subprocess
@@ -12,7 +12,7 @@ from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock, load_
 from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apiserver import Fault
 
-# Touches its own node again and again for as long as it leads; with "hang", its worker never comes back.
+# An operator that keeps patching its Node while it is the leader. In "hang" mode, its worker blocks forever.
 OPERATOR = """
 import sys, threading
 from homelab_api.core import CoreNode
@@ -71,7 +71,7 @@ def operator(embedded, client):
         process.wait(10)
 
 
-def turn(client, name):
+def patch_count(client, name):
     return int(client.get(CoreNode, name).metadata.labels.get("turn", "0"))
 
 
@@ -83,9 +83,9 @@ def holder(client):
 
 
 @pytest.mark.requirement("FAULT-5", "RUNTIME-79")
-def test_sigterm_ends_cleanly_and_hands_the_lease_over(client, operator):
+def test_sigterm_exits_with_code_0_and_releases_the_lease(client, operator):
     process = operator("first")
-    eventually(lambda: turn(client, "first") > 2, 30)
+    eventually(lambda: patch_count(client, "first") > 2, 30)
     process.send_signal(signal.SIGTERM)
     assert process.wait(20) == 0
     assert holder(client) == ""
@@ -93,9 +93,9 @@ def test_sigterm_ends_cleanly_and_hands_the_lease_over(client, operator):
 
 @pytest.mark.slow
 @pytest.mark.requirement("RUNTIME-79")
-def test_a_second_signal_ends_a_process_that_hangs(client, operator):
+def test_second_signal_exits_a_hung_process(client, operator):
     process = operator("first", "hang")
-    eventually(lambda: turn(client, "first") == 1, 30)
+    eventually(lambda: patch_count(client, "first") == 1, 30)
     process.send_signal(signal.SIGINT)
     with pytest.raises(subprocess.TimeoutExpired):
         process.wait(0.5)
@@ -105,24 +105,24 @@ def test_a_second_signal_ends_a_process_that_hangs(client, operator):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-82", "RUNTIME-74")
-def test_a_lost_lease_ends_the_process_at_once_even_if_it_hangs(embedded, client, operator):
+def test_lost_lease_exits_a_hung_process(embedded, client, operator):
     process = operator("first", "hang", lease=5)
-    eventually(lambda: turn(client, "first") == 1, 30)
+    eventually(lambda: patch_count(client, "first") == 1, 30)
     embedded.add_fault(Fault(kind="error", code=503, resource="*leases"))
     assert process.wait(20) == 1
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RUNTIME-74")
-def test_a_leader_that_was_frozen_begins_no_write_after_another_has_led(embedded, client, operator):
+def test_paused_leader_starts_no_write_after_another_takes_over(embedded, client, operator):
     first = operator("first", lease=5)
-    eventually(lambda: turn(client, "first") > 2, 30)
+    eventually(lambda: patch_count(client, "first") > 2, 30)
     first.send_signal(signal.SIGSTOP)
     operator("second")
-    eventually(lambda: turn(client, "second") > 2, 40)
-    before = turn(client, "first")
+    eventually(lambda: patch_count(client, "second") > 2, 40)
+    before = patch_count(client, "first")
     first.send_signal(signal.SIGCONT)
     assert first.wait(20) == 1
-    # An election does not fence: the one request that was past its check when the process froze may still go out.
-    assert turn(client, "first") - before <= 1
+    # Leader election does not fence. One request that had passed the leadership check before SIGSTOP can still be sent.
+    assert patch_count(client, "first") - before <= 1
     assert holder(client) == "second"

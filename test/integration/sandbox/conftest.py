@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from widgets import widget, widgets_definition
+from sandbox_helpers.widgets import widget, widget_crd
 
 from kube_sandbox.testing import running_api_server
 
@@ -13,7 +13,7 @@ _numbers = itertools.count()
 @pytest.fixture(scope="module")
 def server():
     with running_api_server() as running:
-        running.client().create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", widgets_definition())
+        running.client().create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", widget_crd())
         yield running
 
 

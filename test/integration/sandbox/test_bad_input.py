@@ -5,14 +5,14 @@ import logging
 import time
 
 import pytest
-from wire import Wire
+from sandbox_helpers.raw_http import RawHttpClient
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 
 
 @pytest.fixture
 def wire(server):
-    return Wire(server.kubeconfig)
+    return RawHttpClient(server.kubeconfig)
 
 
 @pytest.fixture

@@ -4,14 +4,22 @@ import asyncio
 
 import pytest
 
+from kube_sandbox.apimachinery.resources import (
+    CONFIG_MAPS,
+    CRDS,
+    NAMESPACES,
+    POD_DISRUPTION_BUDGETS,
+    PODS,
+    SECRETS,
+    path,
+)
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.apiserver import Fault
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.controllers.replicas import DEPLOYMENTS, REPLICA_SETS
-from kube_sandbox.controlplane import ControlPlaneOptions
 from kube_sandbox.kubelet.node_agent import NodeSpec
-from kube_sandbox.resources import BUDGETS, CONFIG_MAPS, CRDS, NAMESPACES, PODS, SECRETS, path
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.status import ApiStatusError
-from kube_sandbox.testing.world import World, run_story
+from kube_sandbox.testing.world import World, run_scenario
 
 HOLD = "example.dev/hold"
 REVISION = "deployment.kubernetes.io/revision"
@@ -19,7 +27,7 @@ REVISION = "deployment.kubernetes.io/revision"
 
 def run(story, *nodes):
     simulators = SimulatorOptions(nodes=tuple(map(NodeSpec, nodes)), host_node=False)
-    run_story(story, World(ControlPlaneOptions(simulators=simulators)))
+    run_scenario(story, World(ControlPlaneOptions(simulators=simulators)))
 
 
 def reference(owner, **more):
@@ -358,14 +366,14 @@ def test_a_budget_lets_a_drain_go_on_only_as_fast_as_replacements_get_ready():
     async def story(world):
         await world.create(DEPLOYMENTS, deployment(2))
         budget = {"metadata": {"name": "b"}, "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}}}
-        await world.create(BUDGETS, budget)
+        await world.create(POD_DISRUPTION_BUDGETS, budget)
         await available(world, 2)
         names = [pod["metadata"]["name"] for pod in await world.items(PODS)]
         assert (await evict(world, names[0])).status == 429
-        await world.admin.patch(path(BUDGETS, "default", "b"), {"spec": {"minAvailable": 1}})
+        await world.admin.patch(path(POD_DISRUPTION_BUDGETS, "default", "b"), {"spec": {"minAvailable": 1}})
 
         async def allowed():
-            return (await world.get(BUDGETS, "b"))["status"]["disruptionsAllowed"] == 1
+            return (await world.get(POD_DISRUPTION_BUDGETS, "b"))["status"]["disruptionsAllowed"] == 1
 
         await world.eventually(allowed, "one disruption is allowed")
         assert (await evict(world, names[0])).status == 201

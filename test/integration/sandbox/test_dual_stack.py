@@ -7,7 +7,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from kube_sandbox.controlplane import ControlPlaneOptions
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
 from kube_sandbox.testing.hosted import HostedControlPlane
 
 

@@ -6,9 +6,9 @@ import urllib.request
 
 import pytest
 
+from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.client import ConnectionLostError
-from kube_sandbox.status import ApiStatusError
 from kube_sandbox.testing import running_api_server
 
 
@@ -45,7 +45,7 @@ def present(api, path):
     ],
 )
 def test_an_error_hits_as_often_as_it_says_and_nothing_is_done(server, api, maps, fault, code, reason):
-    server.add_fault(Fault.of({"verb": "create", "resource": "configmaps", "count": 2, **fault}))
+    server.add_fault(Fault.from_json({"verb": "create", "resource": "configmaps", "count": 2, **fault}))
     for _ in range(2):
         with pytest.raises(ApiStatusError) as caught:
             api.create(maps, {"metadata": {"name": "x"}})

@@ -3,11 +3,11 @@
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from kube_sandbox.controlplane import ControlPlaneOptions
-from kube_sandbox.resources import CONFIG_MAPS, path
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.status import ApiStatusError
-from kube_sandbox.testing.world import World, run_story
+from kube_sandbox.apimachinery.resources import CONFIG_MAPS, path
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.testing.world import World, run_scenario
 
 SIZE = 7
 
@@ -80,4 +80,4 @@ def test_what_is_left_is_what_has_an_owner_left_or_never_had_one(family):
             await world.advance(1)
         assert await settled(), "and they stay"
 
-    run_story(story, World(ControlPlaneOptions(simulators=SimulatorOptions(scheduler=False, host_node=False))))
+    run_scenario(story, World(ControlPlaneOptions(simulators=SimulatorOptions(scheduler=False, host_node=False))))

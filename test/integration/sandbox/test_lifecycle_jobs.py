@@ -3,25 +3,25 @@
 import base64
 
 import pytest
-from jobs import conditions, container, finished, job, logs
+from sandbox_helpers.jobs import container_spec, job_body, pod_logs, true_conditions, wait_for_job
 
-from kube_sandbox import resources
-from kube_sandbox.resources import CONFIG_MAPS, EVENTS, JOBS, PODS, SECRETS, path
-from kube_sandbox.testing.world import World, run_story
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.apimachinery.resources import CONFIG_MAPS, EVENTS, JOBS, PODS, SECRETS, path
+from kube_sandbox.testing.world import World, run_scenario
 
 
 def run(story):
-    run_story(story, World())
+    run_scenario(story, World())
 
 
 def test_a_job_runs_its_command_and_completes():
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", "echo hello"]))
-        found = await finished(world)
-        assert set(conditions(found)) == {"SuccessCriteriaMet", "Complete"}
+        await world.create(JOBS, job_body(["sh", "-c", "echo hello"]))
+        found = await wait_for_job(world)
+        assert set(true_conditions(found)) == {"SuccessCriteriaMet", "Complete"}
         assert found["status"]["succeeded"] == 1
         assert found["status"]["uncountedTerminatedPods"] == {}
-        assert await logs(world) == "hello\n"
+        assert await pod_logs(world) == "hello\n"
         pod = (await world.items(PODS))[0]
         assert pod["spec"]["nodeName"] == "sandbox-host"
         assert pod["status"]["phase"] == "Succeeded"
@@ -32,13 +32,13 @@ def test_a_job_runs_its_command_and_completes():
 
 def test_a_job_whose_command_fails_has_failed_and_says_with_which_code():
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", "echo broken >&2; exit 7"]))
-        found = await finished(world)
-        assert conditions(found)["Failed"]["reason"] == "BackoffLimitExceeded"
+        await world.create(JOBS, job_body(["sh", "-c", "echo broken >&2; exit 7"]))
+        found = await wait_for_job(world)
+        assert true_conditions(found)["Failed"]["reason"] == "BackoffLimitExceeded"
         assert (found["status"]["failed"], found["status"].get("active", 0)) == (1, 0)
         state = (await world.items(PODS))[0]["status"]["containerStatuses"][0]["state"]["terminated"]
         assert (state["exitCode"], state["reason"]) == (7, "Error")
-        assert await logs(world) == "broken\n"
+        assert await pod_logs(world) == "broken\n"
 
     run(story)
 
@@ -46,14 +46,18 @@ def test_a_job_whose_command_fails_has_failed_and_says_with_which_code():
 @pytest.mark.parametrize(
     ("containers", "reason", "message"),
     [
-        ([container(["no-such-command"])], "StartError", 'exec: "no-such-command": executable file not found in $PATH'),
+        (
+            [container_spec(["no-such-command"])],
+            "StartError",
+            'exec: "no-such-command": executable file not found in $PATH',
+        ),
         ([{"name": "main", "image": "x"}], "NoCommand", 'container "main" has no command'),
     ],
 )
 def test_a_command_that_cannot_start_fails_the_job_with_a_clear_reason(containers, reason, message):
     async def story(world):
-        await world.create(JOBS, job(None, containers=containers))
-        assert "Failed" in conditions(await finished(world))
+        await world.create(JOBS, job_body(None, containers=containers))
+        assert "Failed" in true_conditions(await wait_for_job(world))
         state = (await world.items(PODS))[0]["status"]["containerStatuses"][0]["state"]["terminated"]
         assert state["reason"] == reason
         assert message in state["message"]
@@ -64,16 +68,16 @@ def test_a_command_that_cannot_start_fails_the_job_with_a_clear_reason(container
 
 def test_a_suspended_job_waits_and_runs_when_it_is_released():
     async def story(world):
-        await world.create(JOBS, job(["true"], suspend=True))
+        await world.create(JOBS, job_body(["true"], suspend=True))
 
         async def suspended():
-            return "Suspended" in conditions(await world.get(JOBS, "j"))
+            return "Suspended" in true_conditions(await world.get(JOBS, "j"))
 
         await world.eventually(suspended, "the Job is suspended")
         await world.advance(60)
         assert await world.items(PODS) == []
         await world.admin.patch(path(JOBS, "default", "j"), {"spec": {"suspend": False}})
-        assert "Complete" in conditions(await finished(world))
+        assert "Complete" in true_conditions(await wait_for_job(world))
 
     run(story)
 
@@ -84,10 +88,10 @@ def test_a_job_past_its_deadline_fails_and_its_process_is_killed(tmp_path):
 
     async def story(world):
         script = f"trap '' TERM; while :; do touch {alive}; sleep 0.02; done"
-        await world.create(JOBS, job(["sh", "-c", script], activeDeadlineSeconds=30))
+        await world.create(JOBS, job_body(["sh", "-c", script], activeDeadlineSeconds=30))
         await world.eventually(alive.exists, "the process runs")
-        found = await finished(world)
-        assert conditions(found)["Failed"]["reason"] == "DeadlineExceeded"
+        found = await wait_for_job(world)
+        assert true_conditions(found)["Failed"]["reason"] == "DeadlineExceeded"
 
         async def quiet():
             return not await world.items(PODS)
@@ -104,7 +108,7 @@ def test_a_deleted_job_takes_its_pod_and_its_process_with_it(tmp_path):
     alive = tmp_path / "alive"
 
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", f"while :; do touch {alive}; sleep 0.02; done"]))
+        await world.create(JOBS, job_body(["sh", "-c", f"while :; do touch {alive}; sleep 0.02; done"]))
         await world.eventually(alive.exists, "the process runs")
         await world.admin.delete(path(JOBS, "default", "j"), {"propagationPolicy": "Background"})
 
@@ -121,8 +125,8 @@ def test_a_deleted_job_takes_its_pod_and_its_process_with_it(tmp_path):
 
 def test_a_finished_job_goes_with_its_pods_when_its_time_is_over():
     async def story(world):
-        await world.create(JOBS, job(["true"], ttlSecondsAfterFinished=600))
-        await finished(world)
+        await world.create(JOBS, job_body(["true"], ttlSecondsAfterFinished=600))
+        await wait_for_job(world)
         await world.advance(595)
         assert len(await world.items(JOBS)) == 1
 
@@ -155,19 +159,19 @@ def test_secrets_and_config_maps_reach_the_process_as_files_and_variables():
             {"name": "bmc", "secret": {"secretName": "bmc"}},
             {"name": "scripts", "configMap": {"name": "scripts", "defaultMode": 0o755}},
         ]
-        main = container(["sh", "-c", script, "sh"], args=["$(BMC_USER)"], env=env, volumeMounts=mounts)
-        await world.create(JOBS, job(None, containers=[main], volumes=volumes))
-        assert "Complete" in conditions(await finished(world)), await logs(world)
-        assert await logs(world) == "admin\ns3cret\nscript admin\npassword\nuser\n"
+        main = container_spec(["sh", "-c", script, "sh"], args=["$(BMC_USER)"], env=env, volumeMounts=mounts)
+        await world.create(JOBS, job_body(None, containers=[main], volumes=volumes))
+        assert "Complete" in true_conditions(await wait_for_job(world)), await pod_logs(world)
+        assert await pod_logs(world) == "admin\ns3cret\nscript admin\npassword\nuser\n"
 
     run(story)
 
 
 def test_a_job_waits_for_a_secret_that_comes_later():
     async def story(world):
-        main = container(["cat", "/etc/bmc/token"], volumeMounts=[{"name": "bmc", "mountPath": "/etc/bmc"}])
+        main = container_spec(["cat", "/etc/bmc/token"], volumeMounts=[{"name": "bmc", "mountPath": "/etc/bmc"}])
         await world.create(
-            JOBS, job(None, containers=[main], volumes=[{"name": "bmc", "secret": {"secretName": "late"}}])
+            JOBS, job_body(None, containers=[main], volumes=[{"name": "bmc", "secret": {"secretName": "late"}}])
         )
 
         async def told():
@@ -177,27 +181,27 @@ def test_a_job_waits_for_a_secret_that_comes_later():
         assert 'secret "late" not found' in events[0]["message"]
         assert (await world.items(PODS))[0]["status"]["phase"] == "Pending"
         await world.create(SECRETS, {"metadata": {"name": "late"}, "stringData": {"token": "now"}})
-        assert "Complete" in conditions(await finished(world))
-        assert await logs(world) == "now" + "\n"
+        assert "Complete" in true_conditions(await wait_for_job(world))
+        assert await pod_logs(world) == "now" + "\n"
 
     run(story)
 
 
 def test_output_can_be_read_in_part():
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", "echo a; echo b; echo c"]))
-        await finished(world)
-        assert await logs(world, tailLines=1) == "c\n"
-        assert (await logs(world, timestamps=True)).startswith("2026-01-01T00:00:")
-        assert await logs(world, limitBytes=3) == "a\nb"
+        await world.create(JOBS, job_body(["sh", "-c", "echo a; echo b; echo c"]))
+        await wait_for_job(world)
+        assert await pod_logs(world, tailLines=1) == "c\n"
+        assert (await pod_logs(world, timestamps=True)).startswith("2026-01-01T00:00:")
+        assert await pod_logs(world, limitBytes=3) == "a\nb"
 
     run(story)
 
 
 def test_a_failed_pod_is_tried_again_within_the_limit():
     async def story(world):
-        await world.create(JOBS, job(["false"], backoffLimit=1))
-        found = await finished(world)
+        await world.create(JOBS, job_body(["false"], backoffLimit=1))
+        found = await wait_for_job(world)
         assert found["status"]["failed"] == 2
         assert world.clock.monotonic() >= 10
 
@@ -206,7 +210,7 @@ def test_a_failed_pod_is_tried_again_within_the_limit():
 
 def test_a_job_of_another_manager_is_left_alone():
     async def story(world):
-        await world.create(JOBS, job(["true"], managedBy="example.dev/other"))
+        await world.create(JOBS, job_body(["true"], managedBy="example.dev/other"))
         await world.advance(60)
         assert (await world.get(JOBS, "j"))["status"] == {}
         assert await world.items(PODS) == []
@@ -216,7 +220,7 @@ def test_a_job_of_another_manager_is_left_alone():
 
 def test_a_job_orphans_its_pod_when_it_is_told_to():
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", "while :; do sleep 0.1; done"]))
+        await world.create(JOBS, job_body(["sh", "-c", "while :; do sleep 0.1; done"]))
 
         async def pods():
             return [pod for pod in await world.items(PODS) if pod["status"]["phase"] == "Running"]
@@ -239,7 +243,7 @@ def test_no_process_and_no_file_outlives_the_control_plane(tmp_path):
     roots = []
 
     async def story(world):
-        await world.create(JOBS, job(["sh", "-c", f"trap '' TERM; while :; do touch {alive}; sleep 0.02; done"]))
+        await world.create(JOBS, job_body(["sh", "-c", f"trap '' TERM; while :; do touch {alive}; sleep 0.02; done"]))
         await world.eventually(alive.exists, "the process runs")
         roots.append(world.plane.simulators._root)
         assert roots[0].exists()
@@ -257,8 +261,8 @@ def test_no_process_and_no_file_outlives_the_control_plane(tmp_path):
 
 def test_writes_of_the_simulators_carry_their_names():
     async def story(world):
-        await world.create(JOBS, job(["true"]))
-        await finished(world)
+        await world.create(JOBS, job_body(["true"]))
+        await wait_for_job(world)
         users = {write.user for write in world.plane.server.writes}
         assert "system:serviceaccount:kube-system:job-controller" in users
         assert "system:kube-scheduler" in users

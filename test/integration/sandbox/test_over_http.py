@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from kube_sandbox.controlplane import ControlPlaneOptions
-from kube_sandbox.resources import JOBS, NODES, PODS, path
-from kube_sandbox.simulators import SimulatorOptions
+from kube_sandbox.apimachinery.resources import JOBS, NODES, PODS, path
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.testing.hosted import HostedControlPlane
-from kube_sandbox.timings import Timings
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from kube_sandbox.apiserver import ApiServerOptions, ApiStatusError, Fault
-from kube_sandbox.controlplane import ControlPlaneOptions
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.testing import WrittenSince, running_api_server
-from kube_sandbox.testing.control_plane import ASSETS, KUBECONFIG, running_control_plane
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.testing import WriteLogView, running_api_server
+from kube_sandbox.testing.backends import ASSETS_ENV, KUBECONFIG_ENV, existing_control_plane
 from kube_sandbox.testing.hosted import HostedControlPlane
 
 pytest_plugins = ["pytester"]
@@ -24,8 +24,8 @@ BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 @pytest.fixture
 def project(pytester, monkeypatch):
     """An empty project; its tests run on the embedded control plane unless a test says otherwise."""
-    monkeypatch.delenv(ASSETS, raising=False)
-    monkeypatch.delenv(KUBECONFIG, raising=False)
+    monkeypatch.delenv(ASSETS_ENV, raising=False)
+    monkeypatch.delenv(KUBECONFIG_ENV, raising=False)
     return pytester
 
 
@@ -110,7 +110,7 @@ def test_more_writes_than_the_log_keeps_are_told_and_not_passed_over():
     maps = "/api/v1/namespaces/default/configmaps"
     with running_api_server(options=ApiServerOptions(write_log_size=2)) as server:
         server.client().create(maps, {"metadata": {"name": "before"}})
-        written = WrittenSince(server)
+        written = WriteLogView(server)
         for name in ("a", "b"):
             server.client().create(maps, {"metadata": {"name": name}})
         assert [write.name for write in written] == ["a", "b"]
@@ -150,11 +150,11 @@ def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_e
             pass
         """
     )
-    monkeypatch.setenv(KUBECONFIG, str(somebodys_cluster))
+    monkeypatch.setenv(KUBECONFIG_ENV, str(somebodys_cluster))
     result = project.runpytest_subprocess()
     result.assert_outcomes(passed=1, errors=3)
     result.stdout.fnmatch_lines(["*need the embedded control plane, but this is a running cluster*any_control_plane"])
-    with running_control_plane(somebodys_cluster) as plane:
+    with existing_control_plane(somebodys_cluster) as plane:
         names = [item["metadata"]["name"] for item in plane.client.list("/api/v1/namespaces")["items"]]
     assert not [name for name in names if name.startswith("test-")]
 
@@ -163,14 +163,14 @@ def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_e
 
 
 def test_a_namespace_that_a_running_cluster_does_not_let_go_is_told_with_its_reason(somebodys_cluster):
-    with running_control_plane(somebodys_cluster) as plane:
+    with existing_control_plane(somebodys_cluster) as plane:
         with plane.namespace() as name:
             maps = f"/api/v1/namespaces/{name}/configmaps"
             plane.client.create(maps, {"metadata": {"name": "held", "finalizers": ["example.dev/ended"]}})
 
         def told():
             with pytest.raises(RuntimeError, match=f"namespace {name} of a test is not gone") as refused:
-                plane.await_removal(timeout=0)
+                plane.wait_for_namespace_deletion(timeout=0)
             return "example.dev/ended in 1 resource instances" in str(refused.value)
 
         plane.eventually(told, "the cluster said what holds it")
@@ -180,10 +180,10 @@ def test_a_namespace_that_a_running_cluster_does_not_let_go_is_told_with_its_rea
 @pytest.mark.parametrize(
     ("environment", "said"),
     [
-        ({ASSETS: "/none"}, "no control plane: /none has no etcd"),
-        ({KUBECONFIG: "/none"}, "no control plane: /none: No such file or directory"),
+        ({ASSETS_ENV: "/none"}, "no control plane: /none has no etcd"),
+        ({KUBECONFIG_ENV: "/none"}, "no control plane: /none: No such file or directory"),
         (
-            {ASSETS: "/none", KUBECONFIG: "/none"},
+            {ASSETS_ENV: "/none", KUBECONFIG_ENV: "/none"},
             "no control plane: KUBEBUILDER_ASSETS and SANDBOX_KUBECONFIG are both*",
         ),
     ],

@@ -1,9 +1,9 @@
 import pytest
-from scheduled.world import CapiWorld
+from capi.backend_harness import CapiBackendHarness
 
 
 @pytest.fixture(params=["v1beta1", "v1beta2"])
 def world(request):
     """A cluster with Cluster API, once in each version of its kinds."""
-    with CapiWorld(request.param) as made:
+    with CapiBackendHarness(request.param) as made:
         yield made

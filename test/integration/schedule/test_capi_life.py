@@ -1,14 +1,14 @@
 """A machine of Cluster API through its windows, and what a provider, a budget or a hand does to it meanwhile."""
 
 import pytest
-from scheduled.world import NAMESPACE, cluster_for
-from virtual.cluster import at_once
+from capi.backend_harness import NAMESPACE, capi_cluster_body
+from virtual.cluster import run_sync
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch, TransportError
-from homelab_autoscaler.schedule.backend.capi_machine import SKIP_DETACH, SKIP_DRAIN
-from kube_sandbox import resources
+from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN
+from kube_sandbox.apimachinery import resources
 
 LONG_GONE = 600
 FAST = {"bootSeconds": 1, "stopSeconds": 1}
@@ -34,7 +34,7 @@ def limits(world):
     """Timeouts of the Machine in seconds, in the order drain, volumes, node."""
     spec = world.machine["spec"]
     fields = ("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout")
-    if world.capi.kinds.old:
+    if world.capi.kinds.is_v1beta1:
         return [spec.get(name) for name in fields]
     return [spec["deletion"].get(f"{name}Seconds") for name in fields]
 
@@ -42,18 +42,18 @@ def limits(world):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-38")
 def test_a_window_makes_the_machine_and_its_end_removes_all_of_it(world):
-    world.declare()
+    world.define()
     world.ready()
-    assert world.parts == ["machine", "bootstrap", "chassis"]
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
     assert world.read().status.node_ref.uid == world.node().uid
     assert world.read().status.provider_id == world.node().spec.provider_id
-    world.window(is_open=False)
-    world.until("gone", lambda: not world.parts)
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
     world.run(10)
     status = world.read().status
     assert (status.machine_ref, status.bootstrap_ref, status.infrastructure_ref, status.node_ref) == (None,) * 4
     assert world.node() is None
-    world.window(is_open=True)
+    world.set_window(is_open=True)
     world.ready()
     assert not world.sm.errors
 
@@ -61,12 +61,14 @@ def test_a_window_makes_the_machine_and_its_end_removes_all_of_it(world):
 def take_limits_off(world):
     """As finos/5-spot makes Machines: Cluster API drains them for as long as it takes."""
     none = dict.fromkeys(("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout"))
-    return world.patch(world.capi.kinds.machine, "web", {"spec": none if world.capi.kinds.old else {"deletion": None}})
+    return world.patch(
+        world.capi.kinds.machine, "web", {"spec": none if world.capi.kinds.is_v1beta1 else {"deletion": None}}
+    )
 
 
 @pytest.mark.requirement("SCHEDULE-44")
 def test_what_is_to_be_made_is_recorded_before_anything_is_made(world):
-    world.declare()
+    world.define()
     world.ready()
     writes = world.log()
     recorded = next(n for n, write in enumerate(writes) if (write.after.get("status") or {}).get("machineRef"))
@@ -77,7 +79,7 @@ def test_what_is_to_be_made_is_recorded_before_anything_is_made(world):
 
 def test_the_machine_is_known_by_its_uid_and_limits_every_part_of_its_deletion(world):
     template = {"labels": {"rack": "3"}, "annotations": {"note": "mine"}}
-    made = world.declare(machineTemplate=template, nodeDrainTimeout="0s")
+    made = world.define(machineTemplate=template, nodeDrainTimeout="0s")
     world.ready()
     machine = world.machine
     assert "ownerReferences" not in machine["metadata"]
@@ -88,39 +90,39 @@ def test_the_machine_is_known_by_its_uid_and_limits_every_part_of_its_deletion(w
         "cluster.x-k8s.io/cluster-name": "home",
         "app.kubernetes.io/managed-by": "homelab-autoscaler",
     }
-    assert limits(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.old else [1, 300, 10])
+    assert limits(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.is_v1beta1 else [1, 300, 10])
 
 
 @pytest.mark.requirement("SCHEDULE-48")
 def test_pods_leave_before_the_machine_does_and_nothing_new_lands_there(world):
-    world.declare()
+    world.define()
     world.ready()
     world.pod("a")
     world.run(5)
-    world.window(is_open=False)
+    world.set_window(is_open=False)
     world.run(0.5)
     node = world.node()
     assert node.spec.unschedulable
-    assert "is drained: its pods leave; at " in world.said()[1]
+    assert "is drained: its pods leave; at " in world.reported()[1]
     assert node.metadata.annotations[names.ANNOTATION_CORDONED_BY] == "drain"
     assert world.machine["metadata"].get("deletionTimestamp") is None
-    world.until("gone", lambda: not world.parts, within=60)
+    world.until("gone", lambda: not world.capi_objects, within=60)
     assert world.raw(resources.PODS, "a") is None
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-48")
 def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_waits_for_it(world):
-    world.declare()
+    world.define()
     world.ready()
     world.pod("kept", app="db")
     world.run(5)
-    world.budget("db", app="db")
-    world.window(is_open=False)
+    world.create_pdb("db", app="db")
+    world.set_window(is_open=False)
     world.run(110)
-    assert "a disruption budget does not allow its eviction yet" in world.said()[1]
+    assert "a disruption budget does not allow its eviction yet" in world.reported()[1]
     assert world.machine["metadata"].get("deletionTimestamp") is None
-    took = world.until("gone", lambda: not world.parts)
+    took = world.until("gone", lambda: not world.capi_objects)
     assert took < 60
 
 
@@ -128,68 +130,68 @@ def test_a_budget_is_respected_until_the_limit_and_then_nothing_of_cluster_api_w
 @pytest.mark.requirement("SCHEDULE-47")
 def test_infrastructure_goes_after_its_machine_and_never_from_under_it(world):
     """Cluster API deletes the parts of a Machine that goes; what a Machine left behind is ours to delete."""
-    world.declare()
+    world.define()
     world.ready()
-    world.window(is_open=False)
-    world.until("gone", lambda: not world.parts)
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
     assert [what for verb, what in world.writes() if verb == "delete"] == ["machines/web"]
 
-    world.window(is_open=True)
+    world.set_window(is_open=True)
     world.ready()
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis):
         world.patch(kind, "web", {"metadata": {"ownerReferences": None}})
     world.patch(kinds.machine, "web", {"metadata": {"finalizers": None}})
-    world.drop(kinds.machine)
+    world.delete_object(kinds.machine)
     world.run(1)
-    world.window(is_open=False)
-    world.until("gone", lambda: not world.parts)
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
     deleted = [what for verb, what in world.writes() if verb == "delete"]
     assert deleted == ["machines/web", "simulatedbootstraps/web", "simulatedchassis/web"]
 
 
 @pytest.mark.requirement("SCHEDULE-48")
 def test_the_kill_switch_waits_for_no_pod(world):
-    world.declare()
+    world.define()
     world.ready()
     world.pod("kept", app="db")
     world.run(5)
-    world.budget("db", app="db")
+    world.create_pdb("db", app="db")
     world.edit(killSwitch=True)
     world.run(0)
     assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
     assert world.machine["metadata"]["deletionTimestamp"]
     assert world.node().spec.unschedulable
-    assert world.until("gone", lambda: not world.parts) < 60
+    assert world.until("gone", lambda: not world.capi_objects) < 60
 
 
 @pytest.mark.slow
 def test_a_machine_that_a_hand_deleted_is_drained_within_our_limit_and_made_again(world):
-    world.declare()
+    world.define()
     world.ready()
     world.pod("kept", app="db")
     world.run(5)
-    world.budget("db", app="db")
+    world.create_pdb("db", app="db")
     before = take_limits_off(world)["metadata"]["uid"]
-    world.drop(world.capi.kinds.machine)
+    world.delete_object(world.capi.kinds.machine)
     world.until("made again", lambda: (world.machine or {"metadata": {"uid": before}})["metadata"]["uid"] != before)
     world.ready()
-    assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
+    assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-45")
 def test_remains_of_a_machine_are_never_used_for_the_next_one(world):
     """A hand takes the Machine away while its window is open; its infrastructure takes its time to follow."""
-    world.declare({"stopSeconds": 200})
+    world.define({"stopSeconds": 200})
     world.ready()
     before = world.chassis["metadata"]["uid"]
     kind = world.capi.kinds.machine
     world.patch(kind, "web", {"metadata": {"finalizers": None}})
-    world.drop(kind)
+    world.delete_object(kind)
     world.until("made again", lambda: world.machine is not None and world.sm.outcome.done)
     assert world.chassis["metadata"]["uid"] != before
-    assert world.made() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
+    assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
 @pytest.mark.slow
@@ -198,38 +200,38 @@ def test_remains_of_a_machine_are_never_used_for_the_next_one(world):
     [("Fails", ": the chassis does not answer)"), ("Hangs", " (Provisioning)"), ("NoNode", " (Provisioned)")],
 )
 def test_a_machine_without_a_node_says_why_and_leaves_at_once(world, fault, told):
-    world.declare({"fault": fault}, gracefulShutdownTimeout="5m")
+    world.define({"fault": fault}, gracefulShutdownTimeout="5m")
     world.run(120)
-    reason, message = world.said()
+    reason, message = world.reported()
     assert reason == "MachineNotReady"
     assert message.startswith('Machine "web" has no node yet (')
     assert message.endswith(told)
-    world.window(is_open=False)
-    assert world.until("gone", lambda: not world.parts) < 60
+    world.set_window(is_open=False)
+    assert world.until("gone", lambda: not world.capi_objects) < 60
 
 
 @pytest.mark.requirement("SCHEDULE-54")
 def test_a_machine_whose_cluster_is_not_there_says_so_and_serves_when_it_is(world):
     """Cluster API would write not a word to such a Machine, and never delete it."""
-    world.declare(clusterName="hom")
+    world.define(clusterName="hom")
     world.run(60)
-    reason, message = world.said()
+    reason, message = world.reported()
     assert reason == "MachineCreationFailed"
     assert 'there is no Cluster "hom"' in message
-    assert world.parts == []
+    assert world.capi_objects == []
     kinds = world.capi.kinds
-    world.create(kinds.cluster, {**cluster_for(kinds), "metadata": {"name": "hom"}})
+    world.create(kinds.cluster, {**capi_cluster_body(kinds), "metadata": {"name": "hom"}})
     world.ready()
 
 
 def test_a_deletion_that_hangs_is_told_and_a_person_may_let_the_scheduled_machine_go(world):
-    made = world.declare({"fault": "NeverStops"})
+    made = world.define({"fault": "NeverStops"})
     world.ready()
     world.delete()
     world.run(500)
-    assert world.said()[0] == "MachineNotReady"
+    assert world.reported()[0] == "MachineNotReady"
     world.run(LONG_GONE)
-    reason, message = world.said()
+    reason, message = world.reported()
     assert reason == "DeletionStuck"
     assert f"{ANNOTATION_ABANDON}: {made.uid}" in message
     world.annotate(**{ANNOTATION_ABANDON: "another uid"})
@@ -238,24 +240,24 @@ def test_a_deletion_that_hangs_is_told_and_a_person_may_let_the_scheduled_machin
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.run(1)
     assert world.read() is None
-    assert "chassis" in world.parts
+    assert "chassis" in world.capi_objects
 
 
 def test_a_machine_that_may_not_be_changed_can_still_be_deleted(world):
-    world.declare()
+    world.define()
     world.ready()
-    world.refuse("machines", methods=("PATCH",))
-    world.window(is_open=False)
-    world.until("gone", lambda: not world.parts)
+    world.deny("machines", methods=("PATCH",))
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
 
 
 def test_a_deletion_that_is_refused_is_told_and_has_a_way_out(world):
-    made = world.declare()
+    made = world.define()
     world.ready()
-    world.refuse("machines", methods=("DELETE",))
+    world.deny("machines", methods=("DELETE",))
     world.delete()
     world.run(60)
-    reason, message = world.said()
+    reason, message = world.reported()
     assert reason == "DeletionStuck"
     assert message.startswith("the machine's removal is refused: no")
     assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "False"})
@@ -265,85 +267,85 @@ def test_a_deletion_that_is_refused_is_told_and_has_a_way_out(world):
 
 
 def test_a_deleted_scheduled_machine_takes_its_machine_along(world):
-    world.declare()
+    world.define()
     world.ready()
     world.delete()
     world.until("gone", lambda: world.read() is None)
-    assert world.parts == []
+    assert world.capi_objects == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-53")
 def test_a_deletion_in_the_foreground_takes_no_machine_from_under_its_pods(world):
     """Argo CD deletes like that: what has an owner goes at once, and what that one owns as well."""
-    world.declare()
+    world.define()
     world.ready()
     world.pod("kept", app="db")
     world.run(5)
-    world.budget("db", app="db")
+    world.create_pdb("db", app="db")
     path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{NAMESPACE}/scheduledmachines/web"
-    at_once(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
+    run_sync(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
     world.sm.wake()
     world.run(60)
     assert [part["metadata"].get("deletionTimestamp") for part in (world.machine, world.bootstrap, world.chassis)] == [
         None
     ] * 3
     world.until("gone", lambda: world.read() is None)
-    assert world.parts == []
+    assert world.capi_objects == []
 
 
 @pytest.mark.requirement("SCHEDULE-55")
 def test_a_node_of_another_cluster_is_left_to_cluster_api(world):
     """This cluster has a node of that name, too: it is nobody's business."""
-    world.declare({"fault": "NoNode"}, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+    world.define({"fault": "NoNode"}, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
     world.until("it has a provider id", lambda: world.machine and world.machine["spec"].get("providerID"))
     world.create(resources.NODES, {"metadata": {"name": "far"}, "spec": {"providerID": "other://far"}})
     kind = world.capi.kinds.machine
-    far = {"name": "far", **({"uid": "uid-of-far"} if world.capi.kinds.old else {})}
+    far = {"name": "far", **({"uid": "uid-of-far"} if world.capi.kinds.is_v1beta1 else {})}
     world.status(kind, "web", {"nodeRef": far})
     world.run(60)
-    assert world.said()[0] == "WorkloadCluster"
-    assert world.said("NodeTainted")[0] == "NoNodeYet"
+    assert world.reported()[0] == "WorkloadCluster"
+    assert world.reported("NodeTainted")[0] == "NoNodeYet"
     assert next_poll(world) == 60
     take_limits_off(world)
-    world.window(is_open=False)
+    world.set_window(is_open=False)
     world.run(0)
     assert world.machine["metadata"]["deletionTimestamp"]
     assert skips(world.machine) == set()
     assert limits(world)[0] in {"2m0s", 120}
-    world.until("gone", lambda: not world.parts)
+    world.until("gone", lambda: not world.capi_objects)
     assert world.writes("nodes") == []
 
 
 @one_version
 def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
-    world.declare(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+    world.define(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
     assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "Unknown"})
     world.ready()
     assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "True", "NodeTainted": "True"})
     world.status(resources.NODES, "web", {"conditions": [{"type": "Ready", "status": "False"}]})
     assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "False"})
-    assert world.said("NodeTainted")[0] == "NodeNotReady"
-    world.window(is_open=False)
+    assert world.reported("NodeTainted")[0] == "NodeNotReady"
+    world.set_window(is_open=False)
     assert next_poll(world) == 5
 
 
 @one_version
 def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_at_its_timeout(world):
-    world.declare(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
+    world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
     world.ready()
     for name in "abcd":
         world.pod(name, app="db")
     world.run(5)
-    world.budget("db", app="db")
-    world.window(is_open=False)
+    world.create_pdb("db", app="db")
+    world.set_window(is_open=False)
     assert next_poll(world) == 10
     assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
     pods = "; ".join(f"lab/{name}: a disruption budget does not allow its eviction yet" for name in "abc")
-    assert f"is drained: {pods} and 1 more; at " in world.said()[1]
-    at_once(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
+    assert f"is drained: {pods} and 1 more; at " in world.reported()[1]
+    run_sync(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
     assert (next_poll(world), statuses(world)) == (1, {"MachineReady": "False"})
-    assert f"is drained: {pods}; at " in world.said()[1]
+    assert f"is drained: {pods}; at " in world.reported()[1]
     assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 5
     assert skips(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
 
@@ -354,13 +356,13 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_a
     [("nodes", "PATCH", "it cannot be cordoned: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
 )
 def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, late):
-    world.declare(FAST, nodeDrainTimeout="20s")
+    world.define(FAST, nodeDrainTimeout="20s")
     world.ready()
     world.pod("a")
-    world.refuse(plural, methods=(method,))
+    world.deny(plural, methods=(method,))
     world.delete()
     assert next_poll(world) == 15
-    assert message in world.said()[1]
+    assert message in world.reported()[1]
     world.run(15)
     assert next_poll(world) == 5
     world.sm.due = None
@@ -375,11 +377,11 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
     def fail():
         raise TransportError("no reply")
 
-    world.declare({"bootSeconds": 1})
+    world.define({"bootSeconds": 1})
     if method != "POST":
         world.ready()
-        world.window(is_open=False)
-    outage = world.refuse("machines", fail, (method,))
+        world.set_window(is_open=False)
+    outage = world.deny("machines", fail, (method,))
     world.run(0)
     assert [error.message for error in world.sm.errors] == ["no reply"]
     outage.clear()
@@ -390,12 +392,12 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
 @one_version
 @pytest.mark.parametrize(("plural", "method"), [("machines", "GET"), ("nodes", "PATCH")])
 def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
-    made = world.declare(FAST)
+    made = world.define(FAST)
     world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
     world.ready()
-    world.window(is_open=False)
-    world.until("gone", lambda: not world.parts)
-    world.refuse(plural, methods=(method,))
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    world.deny(plural, methods=(method,))
     world.delete()
     assert next_poll(world) == (5 if plural == "nodes" else 1)
     assert world.node().spec.unschedulable
@@ -406,31 +408,31 @@ def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(worl
 
 @one_version
 def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
-    made = world.declare(FAST)
+    made = world.define(FAST)
     world.ready()
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.delete()
     world.until("gone", lambda: world.read() is None)
-    assert world.parts == []
+    assert world.capi_objects == []
 
 
 @one_version
 @pytest.mark.parametrize("evidence", ["status", "deletion"])
 def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, evidence):
-    world.declare(FAST)
+    world.define(FAST)
     world.ready()
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis, kinds.machine):
         world.patch(kind, "web", {"metadata": {"ownerReferences": None, "finalizers": None}})
-    world.drop(kinds.machine)
+    world.delete_object(kinds.machine)
     if evidence == "deletion":
         clear_status(world, "machineRef")
         world.patch(kinds.chassis, "web", {"metadata": {"finalizers": ["example.com/slow"]}})
-        world.drop(kinds.chassis)
+        world.delete_object(kinds.chassis)
     assert (next_poll(world), world.machine, world.bootstrap) == (5, None, None)
     world.delete()
     world.run(0)
-    assert (world.read().marked, world.parts) == (True, ["chassis"])
+    assert (world.read().deleting, world.capi_objects) == (True, ["chassis"])
 
 
 def clear_status(world, *fields):
@@ -440,7 +442,7 @@ def clear_status(world, *fields):
 
 @one_version
 def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name_them(world):
-    world.declare(FAST)
+    world.define(FAST)
     world.run(0)
     world.edit(bootstrapSpec={"kind": "Other"}, infrastructureSpec={"kind": "Other"})
     clear_status(world, "bootstrapRef", "infrastructureRef")
@@ -452,7 +454,7 @@ def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name
 @one_version
 @pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NODE: "m"}, True)])
 def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
-    world.declare(FAST)
+    world.define(FAST)
     world.ready()
     metadata = {"labels": labels, "annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}
     world.patch(resources.NODES, "web", {"metadata": metadata, "spec": {"unschedulable": True}})

@@ -5,18 +5,19 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from lab.process import LabManager
-from lab.world import CRDS
-from scheduled.world import body_for, cluster_for
+from capi.backend_harness import capi_cluster_body, scheduled_machine_body
+from harness.cluster import CRDS
+from harness.manager import InProcessManager
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime import Client, MergePatch, NotFoundError, SystemClock, load_config
-from homelab_autoscaler.schedule.backend import capi, capi_remove
+from homelab_autoscaler.schedule.backend.capi import backend as capi
+from homelab_autoscaler.schedule.backend.capi import delete
 from homelab_autoscaler.settings import Settings
 from homelab_simulation.clusterapi import ClusterApi
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
 pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
@@ -25,7 +26,7 @@ pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
 @pytest.fixture(autouse=True)
 def quick_looks(monkeypatch):
     """No event tells of a Machine, and here the pause between two looks is true time."""
-    for module in (capi, capi_remove):
+    for module in (capi, delete):
         monkeypatch.setattr(module, "POLL", timedelta(seconds=0.5))
 
 
@@ -63,11 +64,11 @@ def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(con
     def schedule(**fields):
         client.patch(ScheduledMachine, namespace, namespace, MergePatch({"spec": {"schedule": fields}}))
 
-    manager = LabManager(str(control_plane.kubeconfig), namespace, Settings(), cluster_api=True)
+    manager = InProcessManager(str(control_plane.kubeconfig), namespace, Settings(), cluster_api=True)
     with control_plane.run_cluster(replace(QUICK_CLUSTER, nodes=(), companions=(capi,))), closing(manager.start()):
-        cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **cluster_for(capi.kinds)}
+        cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **capi_cluster_body(capi.kinds)}
         control_plane.client.create(resources.path(capi.kinds.cluster, namespace), cluster)
-        client.create_json(ScheduledMachine, body_for(namespace, capi.kinds.version), namespace)
+        client.create_json(ScheduledMachine, scheduled_machine_body(namespace, capi.kinds.version), namespace)
         status = control_plane.eventually(serves, "it serves")
         assert status.provider_id == node(namespace).spec.provider_id
         asked = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}

@@ -3,13 +3,13 @@
 from datetime import timedelta
 
 import pytest
-from scheduled.world import NAMESPACE
+from capi.backend_harness import NAMESPACE
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 
 
 def ask(world, at="2031-01-01T00:00:00Z", node="web"):
@@ -30,76 +30,76 @@ def handled(world):
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-17")
 def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(world):
-    world.declare(killIfCommands=["java"])
+    world.define(killIfCommands=["java"])
     world.ready()
     world.pod("a", app="a")
-    world.budget("never", app="a")
+    world.create_pdb("never", app="a")
     ask(world)
     world.until("handled", lambda: handled(world), within=120)
     assert not world.read().spec.schedule.enabled
-    assert world.parts == []
+    assert world.capi_objects == []
     written = [f"{write.verb} {write.resource}{'/status' if write.subresource else ''}" for write in world.log()]
     begun = next(n for n, write in enumerate(world.log()) if (write.after.get("status") or {}).get("reclaim"))
     order = [written.index(entry, begun) for entry in ("delete pods", "patch scheduledmachines", "delete machines")]
     assert order == sorted(order)
     world.run(3600)
-    assert world.parts == []
+    assert world.capi_objects == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-41")
 def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world):
-    world.declare()
+    world.define()
     world.ready()
     waits = []
     for number in range(3):
         ask(world, f"2026-03-04T10:0{number}:00Z")
-        world.until("handled", lambda: handled(world) and not world.parts, within=300)
+        world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
         world.edit(schedule={"enabled": True})
-        waits.append(world.until("back", lambda: "machine" in world.parts, within=600))
+        waits.append(world.until("back", lambda: "machine" in world.capi_objects, within=600))
         world.ready()
     assert waits[0] < 30
     assert waits[0] < waits[1] < waits[2]
     ask(world, "2026-03-04T10:03:00Z")
-    world.until("handled", lambda: handled(world) and not world.parts, within=300)
+    world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
     world.annotate(**{ANNOTATION_RECLAIM_DISABLED: None})  # a person who does not want to wait
     world.edit(schedule={"enabled": True})
-    assert world.until("back", lambda: "machine" in world.parts, within=600) < 30
+    assert world.until("back", lambda: "machine" in world.capi_objects, within=600) < 30
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("write", range(1, 14))
 def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, write):
-    world.declare()
+    world.define()
     world.ready()
     world.pod("a")
-    world.dies = world.sent + write
+    world.crash_after_write = world.write_count + write
     ask(world)
     world.until("handled", lambda: handled(world), within=300)
     assert not world.read().spec.schedule.enabled
-    assert world.parts == []
+    assert world.capi_objects == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-53")
 @pytest.mark.parametrize("write", range(1, 6))
 def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):
-    world.declare()
+    world.define()
     world.ready()
     ask(world)
-    world.until("handled", lambda: handled(world) and not world.parts, within=300)
-    world.dies = world.sent + write
+    world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
+    world.crash_after_write = world.write_count + write
     world.edit(schedule={"enabled": True})
-    world.until("back", lambda: "machine" in world.parts, within=600)
+    world.until("back", lambda: "machine" in world.capi_objects, within=600)
     world.ready()
-    assert world.dies is None
+    assert world.crash_after_write is None
     assert world.read().status.reclaim.returns == 1
 
 
 @pytest.mark.requirement("FIELD-181")
 def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
-    world.declare(killIfCommands=["java"])
+    world.define(killIfCommands=["java"])
     world.ready()
     world.client.create_json(CoreNode, {"metadata": {"name": "other"}, "spec": {}}, None)
     world.pod("theirs", node="other")
@@ -110,23 +110,23 @@ def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
         world.run(5)
     assert not world.node("other").spec.unschedulable
     assert world.raw(resources.PODS, "theirs") is not None
-    assert world.parts == ["machine", "bootstrap", "chassis"]
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
     assert world.read().spec.schedule.enabled
 
 
 @pytest.mark.parametrize(("world", "late"), [("v1beta1", 0), ("v1beta2", 1)], indirect=["world"])
 def test_second_return_after_a_reclaim_waits_one_minute(world, late):
-    world.declare({"bootSeconds": 1, "stopSeconds": 1})
+    world.define({"bootSeconds": 1, "stopSeconds": 1})
     for minute in range(2):
         world.ready()
         ask(world, f"2026-03-04T10:0{minute}:00Z")
         world.run(0)
         world.until("handled", lambda: handled(world), within=60)
-        assert world.parts == []
+        assert world.capi_objects == []
         world.edit(schedule={"enabled": True})
         world.run(0)
     assert (world.sm.due - world.read().status.reclaim.handled_at).total_seconds() == 60
-    assert (world.parts, world.said("Scheduled")[0]) == ([], "ReturnSpaced")
+    assert (world.capi_objects, world.reported("Scheduled")[0]) == ([], "ReturnSpaced")
     world.sm.due += timedelta(seconds=late)
     world.run(60 + late)
-    assert (len(world.parts), world.read().status.reclaim.returns) == (3, 2)
+    assert (len(world.capi_objects), world.read().status.reclaim.returns) == (3, 2)

@@ -1,20 +1,20 @@
 """The component's role, judged by a machine's whole life under it."""
 
 import pytest
-from scheduled.world import MANAGER, CapiWorld
+from capi.backend_harness import MANAGER, CapiBackendHarness
 
 from homelab_api.fivespot.v1alpha1 import GROUP, LABEL_SCHEDULED_MACHINE
-from homelab_autoscaler.install.rights import CLUSTER_API_RIGHTS
-from homelab_autoscaler.install.roles import Place, cluster_api_roles, manager_roles
+from homelab_autoscaler.install.permissions import CLUSTER_API_PERMISSIONS
+from homelab_autoscaler.install.roles import InstallNamespaces, cluster_api_roles, manager_roles
+from kube_sandbox.apimachinery.types import ResourceInfo
 from kube_sandbox.apiserver import ApiServerOptions
-from kube_sandbox.types import ResourceInfo
 
 PROVIDERS = ("bootstrap.cluster.x-k8s.io", "infrastructure.cluster.x-k8s.io")
 
 
 def grant(world):
     """The roles as they are installed."""
-    for body in [*manager_roles(Place()), *cluster_api_roles(Place())]:
+    for body in [*manager_roles(InstallNamespaces()), *cluster_api_roles(InstallNamespaces())]:
         namespaced = "namespace" in body["metadata"]
         if not namespaced:
             kind = body["kind"]
@@ -25,23 +25,23 @@ def grant(world):
 @pytest.mark.requirement("SCHEDULE-58")
 def test_a_machine_lives_under_the_shipped_roles_and_uses_every_right_on_its_parts():
     decisions = []
-    with CapiWorld(server=ApiServerOptions(rbac=True)) as world:
+    with CapiBackendHarness(server=ApiServerOptions(rbac=True)) as world:
         grant(world)
         world.plane.server.on_decision(lambda user, asked, allowed: decisions.append((user.name, asked, allowed)))
-        world.declare(nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+        world.define(nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
         world.ready()
         kinds = world.capi.kinds
         # A hand takes the Machine away, and its parts are left for us.
         for kind in (kinds.bootstrap, kinds.chassis):
             world.patch(kind, "web", {"metadata": {"ownerReferences": None}})
         world.patch(kinds.machine, "web", {"metadata": {"finalizers": None}})
-        world.drop(kinds.machine)
-        world.window(is_open=False)
-        world.until("gone", lambda: not world.parts)
+        world.delete_object(kinds.machine)
+        world.set_window(is_open=False)
+        world.until("gone", lambda: not world.capi_objects)
         # As finos/5-spot leaves them behind, so that they have to be marked.
         for kind in (kinds.bootstrap, kinds.chassis):
             world.create(kind, {"metadata": {"name": "web", "labels": {LABEL_SCHEDULED_MACHINE: "web"}}, "spec": {}})
-        world.window(is_open=True)
+        world.set_window(is_open=True)
         world.ready()
         world.pod("work")
         world.run(5)
@@ -52,7 +52,7 @@ def test_a_machine_lives_under_the_shipped_roles_and_uses_every_right_on_its_par
         sorted({f"{entry.verb} {entry.group}/{entry.full_resource}" for entry, allowed in asked if not allowed}) == []
     )
     used = {(entry.verb, entry.group) for entry, _ in asked}
-    rights = [right for right in CLUSTER_API_RIGHTS if right.group in {"cluster.x-k8s.io", *PROVIDERS}]
+    rights = [right for right in CLUSTER_API_PERMISSIONS if right.group in {"cluster.x-k8s.io", *PROVIDERS}]
     assert len(rights) == 4
     assert {(verb, right.group) for right in rights for verb in right.verbs} - used == set()
     assert {entry.group for entry, _ in asked} >= {GROUP, "cluster.x-k8s.io", *PROVIDERS}

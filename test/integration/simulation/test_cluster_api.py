@@ -1,18 +1,18 @@
 """Cluster API as it is played: how a Machine's deletion can be held up, and what ends that."""
 
 import pytest
-from scheduled.world import CapiWorld, cluster_for
+from capi.backend_harness import CapiBackendHarness, capi_cluster_body
 
 from homelab_simulation.clusterapi.drain import VOLUME_ATTACHMENTS
 from homelab_simulation.clusterapi.machines import SKIP_DETACH, SKIP_DRAIN
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 
 HOUR = 3600
 
 
 @pytest.fixture(params=["v1beta1", "v1beta2"])
 def world(request):
-    with CapiWorld(request.param) as made:
+    with CapiBackendHarness(request.param) as made:
         yield made
 
 
@@ -22,12 +22,12 @@ def machine(world, **seconds):
     for kind in (kinds.bootstrap, kinds.chassis):
         world.create(kind, {"metadata": {"name": "web"}, "spec": {}})
     bootstrap, chassis = (
-        {"kind": kind.kind, "name": "web", **({} if kinds.old else {"apiGroup": kind.group})}
+        {"kind": kind.kind, "name": "web", **({} if kinds.is_v1beta1 else {"apiGroup": kind.group})}
         for kind in (kinds.bootstrap, kinds.chassis)
     )
     limits = (
         {name: f"{value}s" for name, value in seconds.items()}
-        if kinds.old
+        if kinds.is_v1beta1
         else {"deletion": {f"{name}Seconds": value for name, value in seconds.items()}}
     )
     spec = {"clusterName": "home", "bootstrap": {"configRef": bootstrap}, "infrastructureRef": chassis, **limits}
@@ -38,7 +38,7 @@ def machine(world, **seconds):
 def keep_a_pod(world):
     world.pod("kept", app="db")
     world.run(5)
-    world.budget("db", app="db")
+    world.create_pdb("db", app="db")
 
 
 def attach_a_volume(world):
@@ -58,11 +58,11 @@ def test_without_a_limit_a_deletion_is_held_up_until_a_mark_says_not_to_wait(wor
     """0 is no limit."""
     machine(world, **{limit: 0})
     hold(world)
-    world.drop(world.capi.kinds.machine)
+    world.delete_object(world.capi.kinds.machine)
     world.run(HOUR)
-    assert world.parts == ["machine", "bootstrap", "chassis"]
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
     world.patch(world.capi.kinds.machine, "web", {"metadata": {"annotations": {mark: ""}}})
-    world.until("gone", lambda: not world.parts, within=60)
+    world.until("gone", lambda: not world.capi_objects, within=60)
     assert world.node() is None
 
 
@@ -73,8 +73,8 @@ def test_without_a_limit_a_deletion_is_held_up_until_a_mark_says_not_to_wait(wor
 def test_a_limit_ends_the_wait(world, hold, limit):
     machine(world, **{limit: 300})
     hold(world)
-    world.drop(world.capi.kinds.machine)
-    took = world.until("gone", lambda: not world.parts)
+    world.delete_object(world.capi.kinds.machine)
+    took = world.until("gone", lambda: not world.capi_objects)
     assert 300 <= took < 400
 
 
@@ -83,18 +83,18 @@ def test_nothing_is_done_for_a_machine_without_its_cluster_nor_while_that_is_pau
     machine(world)
     kinds = world.capi.kinds
     world.patch(kinds.cluster, "home", {"spec": {"paused": True}})
-    world.drop(kinds.machine)
+    world.delete_object(kinds.machine)
     world.run(HOUR)
-    assert world.parts == ["machine", "bootstrap", "chassis"]
-    world.drop(kinds.cluster, "home")
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
+    world.delete_object(kinds.cluster, "home")
     world.run(HOUR)
-    assert world.parts == ["machine", "bootstrap", "chassis"]
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
     world.patch(kinds.cluster, "home", {"metadata": {"finalizers": None}})  # a hand has no patience
     assert world.raw(kinds.cluster, "home") is None
     world.run(HOUR)
-    assert world.parts == ["machine", "bootstrap", "chassis"]
-    world.create(kinds.cluster, cluster_for(kinds))
-    world.until("gone", lambda: not world.parts, within=60)
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
+    world.create(kinds.cluster, capi_cluster_body(kinds))
+    world.until("gone", lambda: not world.capi_objects, within=60)
 
 
 def test_a_node_is_left_alone_where_the_cluster_names_no_control_plane(world):
@@ -102,15 +102,15 @@ def test_a_node_is_left_alone_where_the_cluster_names_no_control_plane(world):
     keep_a_pod(world)
     kinds = world.capi.kinds
     world.patch(kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
-    world.drop(kinds.machine)
-    world.until("gone", lambda: not world.parts, within=60)
+    world.delete_object(kinds.machine)
+    world.until("gone", lambda: not world.capi_objects, within=60)
     assert not world.node().spec.unschedulable
     assert world.raw(resources.PODS, "kept") is not None
 
 
 def test_a_failure_of_the_provider_is_told_as_cluster_api_tells_it():
-    with CapiWorld("v1beta2") as world:
-        world.declare({"fault": "Fails"})
+    with CapiBackendHarness("v1beta2") as world:
+        world.define({"fault": "Fails"})
         world.until("told", lambda: ((world.machine or {}).get("status") or {}).get("deprecated"))
         status = world.machine["status"]
         where = "infrastructure.cluster.x-k8s.io/v1beta2, Kind=SimulatedChassis"

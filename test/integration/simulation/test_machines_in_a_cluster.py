@@ -4,18 +4,18 @@ import pytest
 
 from homelab_simulation.machines.spec import Behaviour, MachineSpec, Power
 from homelab_simulation.testing import MachineWorld
+from kube_sandbox.apimachinery.resources import EVENTS, LEASES, NODE_LEASE_NAMESPACE, NODES, PODS, path
+from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.kubelet.node_agent import NodeSpec
 from kube_sandbox.kubelet.runtime import EXIT_CODE, READY_SECONDS, RUN_SECONDS, STOP_SECONDS
-from kube_sandbox.resources import EVENTS, LEASES, NODE_LEASES, NODES, PODS, path
-from kube_sandbox.simulators import SimulatorOptions
-from kube_sandbox.testing.world import run_story
+from kube_sandbox.testing.world import run_scenario
 
 CILIUM = {"key": "node.cilium.io/agent-not-ready", "value": "true", "effect": "NoExecute"}
 
 
 def run(story, *machines, **options):
     simulators = SimulatorOptions(host_node=False, **options)
-    run_story(story, MachineWorld(*(machines or (machine(),)), simulators=simulators))
+    run_scenario(story, MachineWorld(*(machines or (machine(),)), simulators=simulators))
 
 
 def machine(name="m1", *, node=None, initially_on=True, **behaviour):
@@ -68,11 +68,11 @@ def test_a_booted_machine_becomes_a_ready_node_with_a_lease():
         found = await node_is(world, "True")
         assert taints(found) == []
         assert found["status"]["allocatable"]["cpu"] == "4"
-        lease = await world.get(LEASES, "m1", NODE_LEASES)
+        lease = await world.get(LEASES, "m1", NODE_LEASE_NAMESPACE)
         assert lease["spec"]["holderIdentity"] == "m1"
         assert lease["metadata"]["ownerReferences"][0]["uid"] == found["metadata"]["uid"]
         await world.advance(11)
-        again = await world.get(LEASES, "m1", NODE_LEASES)
+        again = await world.get(LEASES, "m1", NODE_LEASE_NAMESPACE)
         assert again["spec"]["renewTime"] > lease["spec"]["renewTime"]
 
     run(story)
@@ -233,13 +233,13 @@ def test_a_deleted_node_and_its_lease_do_not_come_back_while_the_kubelet_runs():
     async def story(world):
         await node_is(world, "True")
         await world.admin.delete(path(NODES, name="m1"))
-        await world.eventually(lambda: missing(world, LEASES, "m1", NODE_LEASES), "the Lease is collected")
+        await world.eventually(lambda: missing(world, LEASES, "m1", NODE_LEASE_NAMESPACE), "the Lease is collected")
         await world.advance(300)
         assert await missing(world, NODES, "m1")
-        assert await missing(world, LEASES, "m1", NODE_LEASES)
+        assert await missing(world, LEASES, "m1", NODE_LEASE_NAMESPACE)
         world.fleet["m1"].reboot()
         await node_is(world, "True")
-        assert not await missing(world, LEASES, "m1", NODE_LEASES)
+        assert not await missing(world, LEASES, "m1", NODE_LEASE_NAMESPACE)
 
     run(story)
 

@@ -11,17 +11,16 @@ import urllib.request
 
 import pytest
 
-from homelab_simulation.machines.room import MachineRoom
+from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, Firmware, MachineSpec
-from kube_sandbox.attached import AttachedSimulators
+from kube_sandbox.apimachinery.resources import JOBS, NODES, path
 from kube_sandbox.client import HttpClient
-from kube_sandbox.controlplane import ControlPlaneOptions
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions
+from kube_sandbox.cluster.simulators import AttachedSimulators, SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubeconfig import read_kubeconfig
-from kube_sandbox.resources import JOBS, NODES, path
-from kube_sandbox.simulators import SimulatorOptions
 from kube_sandbox.testing import running_api_server
 from kube_sandbox.testing.hosted import HostedControlPlane
-from kube_sandbox.timings import Timings
 
 SPEED = 40.0
 

@@ -3,39 +3,39 @@
 from dataclasses import replace
 
 import pytest
-from jobs import conditions, finished, job, logs
+from sandbox_helpers.jobs import job_body, pod_logs, true_conditions, wait_for_job
 
 from homelab_simulation.machines.spec import Behaviour, Firmware, MachineSpec
 from homelab_simulation.testing import MachineWorld
+from kube_sandbox.apimachinery.resources import JOBS, PODS, path
 from kube_sandbox.apiserver import Fault
-from kube_sandbox.resources import JOBS, PODS, path
-from kube_sandbox.testing.world import run_story
+from kube_sandbox.testing.world import run_scenario
 
 ON = ["python", "-m", "homelab_simulation.power", "on", "m1"]
 
 
 def run(story, *machines):
-    run_story(story, MachineWorld(*machines))
+    run_scenario(story, MachineWorld(*machines))
 
 
 def test_a_job_powers_a_machine_and_stands_in_the_ledger_as_the_sender():
     async def story(world):
-        await world.create(JOBS, job(ON, name="m1-startup"))
-        found = await finished(world, "m1-startup")
-        assert "Complete" in conditions(found), await logs(world)
+        await world.create(JOBS, job_body(ON, name="m1-startup"))
+        found = await wait_for_job(world, "m1-startup")
+        assert "Complete" in true_conditions(found), await pod_logs(world)
         assert [(entry.machine, entry.command, entry.sender, entry.result) for entry in world.ledger.entries()] == [
             ("m1", "on", "m1-startup", "accepted")
         ]
-        assert await logs(world) == "power on m1: accepted\n"
+        assert await pod_logs(world) == "power on m1: accepted\n"
 
     run(story, MachineSpec("m1"))
 
 
 def test_a_job_fails_when_the_firmware_refuses():
     async def story(world):
-        await world.create(JOBS, job(ON))
-        assert "Failed" in conditions(await finished(world))
-        assert await logs(world) == 'power on m1: machine "m1" did not confirm "on"\n'
+        await world.create(JOBS, job_body(ON))
+        assert "Failed" in true_conditions(await wait_for_job(world))
+        assert await pod_logs(world) == 'power on m1: machine "m1" did not confirm "on"\n'
 
     run(story, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.REFUSE)))
 
@@ -56,12 +56,12 @@ FAULTS = {
 def test_one_job_is_one_pod_and_one_power_command_although(title):
     async def story(world):
         await world.advance(5)
-        await world.create(JOBS, job(ON, suspend=True))
+        await world.create(JOBS, job_body(ON, suspend=True))
         world.plane.server.faults.add(replace(FAULTS[title], user="system:[kns]*"))
         await world.advance(5)
         await world.admin.patch(path(JOBS, "default", "j"), {"spec": {"suspend": False}})
-        found = await finished(world)
-        assert "Complete" in conditions(found)
+        found = await wait_for_job(world)
+        assert "Complete" in true_conditions(found)
         assert found["status"]["succeeded"] == 1
         pods = [write for write in world.plane.server.writes if write.resource == "pods" and write.type == "ADDED"]
         assert len(pods) == 1
@@ -74,11 +74,11 @@ def test_a_job_that_lands_on_a_machine_runs_there_and_ends_with_the_machines_pow
     alive = tmp_path / "alive"
 
     async def story(world):
-        body = job(["sh", "-c", f"echo here; while :; do touch {alive}; sleep 0.02; done"])
+        body = job_body(["sh", "-c", f"echo here; while :; do touch {alive}; sleep 0.02; done"])
         body["spec"]["template"]["spec"]["nodeName"] = "m1"
         await world.create(JOBS, body)
         await world.eventually(alive.exists, "the process runs")
-        assert await logs(world) == "here\n"
+        assert await pod_logs(world) == "here\n"
         world.fleet["m1"].cut_power()
         await world.advance(1)
         alive.unlink()
@@ -92,7 +92,7 @@ def test_a_job_that_lands_on_a_machine_runs_there_and_ends_with_the_machines_pow
 
 def test_a_job_on_the_machine_that_it_turns_off_ends_with_it():
     async def story(world):
-        body = job(["sh", "-c", "python -m homelab_simulation.power off m1; sleep 600"])
+        body = job_body(["sh", "-c", "python -m homelab_simulation.power off m1; sleep 600"])
         body["spec"]["template"]["spec"]["nodeName"] = "m1"
         await world.create(JOBS, body)
         await world.eventually(lambda: not world.fleet["m1"].is_on and world.ledger.entries(), "it is off")

@@ -9,31 +9,35 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.claim import job_identity
-from homelab_autoscaler.claim.availability import Cause
-from homelab_autoscaler.claim.recorder import ClaimRecorder
+from homelab_autoscaler.claim.availability import ObstacleKind
+from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.controllers import claim as claim_controller
 from homelab_autoscaler.controllers.claim import ClaimReconciler
-from homelab_autoscaler.controllers.slot import SlotReconciler
-from homelab_autoscaler.controllers.slot_account import SlotAccount
-from homelab_autoscaler.lifecycle import boot, jobs, mended, monitor, release, scope, shutdown
-from homelab_autoscaler.lifecycle.boot import Boot
-from homelab_autoscaler.lifecycle.jobs import Jobs
-from homelab_autoscaler.lifecycle.lock import Locks
-from homelab_autoscaler.lifecycle.node_marks import NodeMarks
-from homelab_autoscaler.lifecycle.outsiders import Outsiders
-from homelab_autoscaler.lifecycle.pulse import KubeletPulse, Pulse
-from homelab_autoscaler.lifecycle.reversal import Reversal
-from homelab_autoscaler.lifecycle.scope import SlotScope
-from homelab_autoscaler.lifecycle.scopes import LiveScopes
-from homelab_autoscaler.lifecycle.shutdown import Shutdown
-from homelab_autoscaler.phase import row
-from homelab_autoscaler.schedule import grace, law, situation
+from homelab_autoscaler.controllers.slot.controller import SlotReconciler
+from homelab_autoscaler.controllers.slot.pending_shutdown import PendingShutdownTracker
+from homelab_autoscaler.lifecycle import annotation_repair, monitor, snapshot
+from homelab_autoscaler.lifecycle.jobs import client as jobs
+from homelab_autoscaler.lifecycle.jobs import unsuspend
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.jobs.tampering import TamperedJobCleaner
+from homelab_autoscaler.lifecycle.lock import SlotLocks
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
+from homelab_autoscaler.lifecycle.shutdown.launch import Shutdown
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.lifecycle.startup import launch
+from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
+from homelab_autoscaler.lifecycle.startup.launch import Startup
+from homelab_autoscaler.phase import matching_rule
+from homelab_autoscaler.schedule import grace, table
+from homelab_autoscaler.schedule import snapshot as situation
 from homelab_autoscaler.schedule.backend import slot as slot_backend
-from homelab_autoscaler.schedule.backend.base import Outcome
+from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
-
-from . import state
+from homelab_autoscaler.slot import job_identity
+from slotmodel import state
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -81,27 +85,29 @@ def _input(**fields):
     """The law is asked with some facts left out."""
 
     def remove(patch):
-        true = SlotScope.law_input
+        true = SlotSnapshot.decision_input
         patch.setattr(
-            SlotScope, "law_input", lambda this, *, releasing="": replace(true(this, releasing=releasing), **fields)
+            SlotSnapshot,
+            "decision_input",
+            lambda this, *, releasing="": replace(true(this, releasing=releasing), **fields),
         )
 
     return remove
 
 
 def _claim_of_the_second_read(patch):
-    true = release.still_asked
+    true = unsuspend.rejection_reason
     patch.setattr(
-        release,
-        "still_asked",
+        unsuspend,
+        "rejection_reason",
         lambda seen, operation, claim_uid, job_uid: true(
-            seen, operation, seen.owner.uid if seen and seen.owner else "", job_uid
+            seen, operation, seen.owning_claim.uid if seen and seen.owning_claim else "", job_uid
         ),
     )
 
 
 def _suspend(patch):
-    for module in (boot, shutdown):
+    for module in (launch, shutdown):
         true = module.build_job
 
         def running(*args, true=true):
@@ -113,18 +119,18 @@ def _suspend(patch):
 
 
 def _reclaim_read_last(patch):
-    true = LiveScopes.read
+    true = UncachedSnapshotReader.read
 
     def read(this, namespace, name):
         seen = true(this, namespace, name)
         return replace(seen, reclaim=None) if seen else None
 
-    patch.setattr(LiveScopes, "read", read)
+    patch.setattr(UncachedSnapshotReader, "read", read)
 
 
 def _versions(patch):
     """Writes of a claim's status land whatever happened to the claim since it was read."""
-    true = ClaimRecorder._write
+    true = ClaimStatusWriter._write
 
     def write(this, claim, fields, changes, **how):
         client, this._client = this._client, _Unbound(this._client)
@@ -133,7 +139,7 @@ def _versions(patch):
         finally:
             this._client = client
 
-    patch.setattr(ClaimRecorder, "_write", write)
+    patch.setattr(ClaimStatusWriter, "_write", write)
 
 
 class _Unbound:
@@ -145,28 +151,28 @@ class _Unbound:
 
 
 def _contested(patch):
-    patch.setattr(scope, "contested", lambda claims: False)
-    patch.setattr(monitor, "contested", lambda claims: False)
-    patch.setattr(SlotScope, "extra_claims", [])
+    patch.setattr(snapshot, "has_duplicate_claims", lambda claims: False)
+    patch.setattr(monitor, "has_duplicate_claims", lambda claims: False)
+    patch.setattr(SlotSnapshot, "extra_claims", [])
 
 
 def _one_at_a_time(patch):
     _input(other_job_unfinished=False)(patch)
-    patch.setattr(Reversal, "step", lambda this, seen: False)
+    patch.setattr(StartupCanceller, "step", lambda this, seen: False)
 
 
 def _names(patch):
     """Names that another process would not find again: they have its number, which so must not be counted anew."""
     patch.setattr(state, "_leaders_in_order", lambda present: present)
-    true = Boot.begin
+    true = Startup.begin
 
     def begin(this, seen, claim, adopting=None):
         generation = this._locks.owner.rpartition("/")[2]
         with_process = f"{claim.name}-startup-{generation}"
-        patch.setattr(boot, "startup_job_name", lambda name, uid: with_process)
+        patch.setattr(launch, "startup_job_name", lambda name, uid: with_process)
         return true(this, seen, claim, adopting)
 
-    patch.setattr(Boot, "begin", begin)
+    patch.setattr(Startup, "begin", begin)
 
 
 def _identity_by_labels(patch):
@@ -182,21 +188,25 @@ def _templates(patch):
 
 def _row(number):
     """The table of schedules without one of its rows."""
-    return lambda patch: patch.setattr(law, "LAW", tuple(entry for entry in law.LAW if entry.number != number))
+    return lambda patch: patch.setattr(
+        table, "SCHEDULE_RULES", tuple(entry for entry in table.SCHEDULE_RULES if entry.number != number)
+    )
 
 
 def _facts(**fields):
     """The table of schedules is asked with some facts as they never change."""
-    return lambda patch: patch.setattr(situation, "Facts", lambda **told: law.Facts(**{**told, **fields}))
+    return lambda patch: patch.setattr(
+        situation, "ScheduleInput", lambda **told: table.ScheduleInput(**{**told, **fields})
+    )
 
 
 def _obstacle(cause):
     """A schedule asks for its machine whatever stands against it."""
 
     def remove(patch):
-        true = slot_backend.obstacles
-        others = lambda *args: (entry for entry in true(*args) if entry.cause is not cause)  # noqa: E731
-        patch.setattr(slot_backend, "obstacles", others)
+        true = slot_backend.find_obstacles
+        others = lambda *args: (entry for entry in true(*args) if entry.kind is not cause)  # noqa: E731
+        patch.setattr(slot_backend, "find_obstacles", others)
 
     return remove
 
@@ -204,51 +214,59 @@ def _obstacle(cause):
 def _owner(patch):
     """Table and backend both know whose hands a machine is in."""
     _facts(held=False)(patch)
-    _obstacle(Cause.HELD)(patch)
+    _obstacle(ObstacleKind.RECLAIMED)(patch)
 
 
 def _own_claims(patch):
     """A schedule that is deleted takes every claim with it."""
-    true = slot_backend._ends
-    patch.setattr(slot_backend, "_ends", lambda claim, machine, why: claim.wants_machine or true(claim, machine, why))
+    true = slot_backend._should_delete
+    patch.setattr(
+        slot_backend, "_should_delete", lambda claim, machine, why: claim.wants_machine or true(claim, machine, why)
+    )
 
 
 GUARDS = {
-    "the second read": Guard(_put(release, "still_asked", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"),
+    "the second read": Guard(_put(unsuspend, "still_asked", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"),
     "the claim's uid in the second read": Guard(_claim_of_the_second_read, OFF, 1, 1, "does not want the machine"),
     "the reclaim in the second read": Guard(_reclaim_read_last, OFF, 1, 1, "owner's hands"),
     "row 0": Guard(_input(held=False), UNWANTED, 1, 1, "owner's hands"),
-    "the look after the release": Guard(_put(release, "_gone_since", lambda *_: ""), UNWANTED, 1, 1, "and stays"),
+    "the look after the release": Guard(_put(unsuspend, "_gone_since", lambda *_: ""), UNWANTED, 1, 1, "and stays"),
     "Jobs are made suspended": Guard(_suspend, OFF, 1, 1, "two claims are live"),
     "Jobs have deterministic names": Guard(_names, OFF, 0, 1, ""),
     "suspended Jobs are settled": Guard(
         _put(SlotReconciler, "_settle_suspended", lambda *_: False), UNWANTED, 0, 1, "stays for ever"
     ),
     "one operation at a time": Guard(_one_at_a_time, OFF, 1, 1, "while Job a-startup runs"),
-    "reversed boots are ended": Guard(_put(Reversal, "step", lambda *_: False), OFF, 1, 1, "stays for ever"),
-    "stray pods are seen off": Guard(_put(Jobs, "stop_strays", lambda *_: False), OFF, 1, 1, "while pod"),
-    "the lock of a later leader binds": Guard(_put(Locks, "ours_to_take", lambda *_: True), UNWANTED, 0, 2, "binds"),
+    "reversed boots are ended": Guard(_put(StartupCanceller, "step", lambda *_: False), OFF, 1, 1, "stays for ever"),
+    "stray pods are seen off": Guard(_put(JobClient, "stop_strays", lambda *_: False), OFF, 1, 1, "while pod"),
+    "the lock of a later leader binds": Guard(
+        _put(SlotLocks, "ours_to_take", lambda *_: True), UNWANTED, 0, 2, "binds"
+    ),
     "locks without an operation are cleared": Guard(
-        _put(Locks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
+        _put(SlotLocks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
     ),
     "the finalizer comes before the Job": Guard(
-        _put(Boot, "_finalize", lambda this, claim: claim), OFF, 1, 0, "does not remember"
+        _put(Startup, "_finalize", lambda this, claim: claim), OFF, 1, 0, "does not remember"
     ),
     "claims are written at the version that was read": Guard(_versions, OFF, 1, 1, "moves from"),
-    "power debt": Guard(_put(scope, "in_debt", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"),
+    "power debt": Guard(_put(snapshot, "in_debt", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"),
     "silence has to be seen": Guard(
-        _put(KubeletPulse, "read", lambda *_, **__: Pulse.SILENT), SICK, 1, 0, "a machine that is on"
+        _put(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED), SICK, 1, 0, "a machine that is on"
     ),
     "off has to be confirmed": Guard(
-        _put(claim_controller, "may_release", lambda value: row(value).number in (10, 12)), LIED, 0, 1, "that is on"
+        _put(claim_controller, "may_release", lambda value: matching_rule(value).number in (10, 12)),
+        LIED,
+        0,
+        1,
+        "that is on",
     ),
-    "unknown is not silent": Guard(_put(SlotScope, "silent", True), LIED, 0, 1, "a machine that is on"),
+    "unknown is not silent": Guard(_put(SlotSnapshot, "silent", True), LIED, 0, 1, "a machine that is on"),
     "a kubelet that lives is not off": Guard(_input(kubelet_alive=False), UNWANTED, 0, 1, "nothing says so"),
     "nothing fires while two claims are live": Guard(_contested, TWO, 0, 1, "two claims are live"),
-    "the settle window": Guard(_put(SlotScope, "settle_until", lambda _: None), READY, 1, 0, "just switched"),
+    "the settle window": Guard(_put(SlotSnapshot, "settle_until", lambda _: None), READY, 1, 0, "just switched"),
     "a shutdown in flight": Guard(_input(shutdown_in_flight=False), READY, 1, 0, "just switched"),
     "a shutdown's Job is counted before its release": Guard(
-        _put(ClaimRecorder, "count_shutdown", lambda this, owner, *_: owner), READY, 1, 0, "without being counted"
+        _put(ClaimStatusWriter, "count_shutdown", lambda this, owner, *_: owner), READY, 1, 0, "without being counted"
     ),
     "shutdown attempts have a bound": Guard(
         _put(shutdown, "next_attempt", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
@@ -260,25 +278,30 @@ GUARDS = {
         _put(ClaimReconciler, "_watch_machine", lambda *_: None), READY, 0, 1, "stays ready"
     ),
     "node objects of machines that are off go": Guard(
-        _put(NodeMarks, "delete", lambda *_: None), READY, 1, 0, "node object"
+        _put(NodeWriter, "delete", lambda *_: None), READY, 1, 0, "node object"
     ),
-    "the slot's own debt": Guard(_put(scope, "owed_by_slot", lambda *_: None), NEVER, 0, 0, "stays on", hands=1),
+    "the slot's own debt": Guard(_put(snapshot, "owed_by_slot", lambda *_: None), NEVER, 0, 0, "stays on", hands=1),
     "Jobs are known by what nobody can change": Guard(_identity_by_labels, OFF, 1, 1, "while Job", hands=1),
     "the claim's finalizer is put back": Guard(
         _put(claim_controller, "_stripped", lambda *_: False), READY, 0, 0, "without its finalizer", hands=1
     ),
     "the slot's finalizer is put back": Guard(
-        _put(SlotAccount, "_needs_finalizer", lambda *_: False), READY, 0, 0, "without its finalizer", hands=1
+        _put(PendingShutdownTracker, "_needs_finalizer", lambda *_: False),
+        READY,
+        0,
+        0,
+        "without its finalizer",
+        hands=1,
     ),
     "Jobs that others stop or let run are ended": Guard(
-        _put(Outsiders, "end", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
+        _put(TamperedJobCleaner, "end", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
     ),
     "a shutdown Job that is gone is given time": Guard(
-        _put(SlotScope, "missing_shutdown", ""), UNWANTED, 0, 0, "just switched", hands=1
+        _put(SlotSnapshot, "missing_shutdown", ""), UNWANTED, 0, 0, "just switched", hands=1
     ),
     "a Job is released once": Guard(_templates, OFF, 0, 1, "a second power-on", hands=1),
     "a ledger that is gone is written anew": Guard(
-        _put(mended, "_ledger", lambda *_: None), UNWANTED, 0, 1, "just switched", hands=1
+        _put(annotation_repair, "_ledger", lambda *_: None), UNWANTED, 0, 1, "just switched", hands=1
     ),
     "a schedule that is deleted lets go": Guard(_row("2"), SCHEDULED, 1, 0, "stays for ever"),
     "the kill switch": Guard(_row("3"), SCHEDULED, 1, 0, "though the kill switch is on"),
@@ -291,9 +314,13 @@ GUARDS = {
     "a schedule leaves its owner the machine": Guard(_owner, SCHEDULED, 1, 0, "owner's hands"),
     "on demand nobody is claimed for": Guard(_facts(on_demand=False), ON_DEMAND, 0, 0, "outside its window"),
     "a hand ends a claim for the rest of the window": Guard(_facts(skipped=False), SCHEDULED, 1, 0, "sent off"),
-    "a machine serves on for its grace": Guard(_put(situation.Situation, "in_grace", False), SCHEDULED, 1, 0, "grace"),
+    "a machine serves on for its grace": Guard(
+        _put(situation.ScheduleSnapshot, "in_grace", False), SCHEDULED, 1, 0, "grace"
+    ),
     "a grace has one beginning": Guard(_put(grace, "_started", lambda *_: None), SCHEDULED, 1, 0, "long after"),
-    "an end is written down first": Guard(_put(situation.Situation, "new_end", False), CLOSED, 1, 1, "nobody asks"),
+    "an end is written down first": Guard(
+        _put(situation.ScheduleSnapshot, "new_end", False), CLOSED, 1, 1, "nobody asks"
+    ),
     "who claims outside the window means it": Guard(
         _put(slot_backend, "_outside_window", lambda _: False), OPENS, 2, 0, "outside its hours"
     ),
@@ -301,11 +328,11 @@ GUARDS = {
     "a slot follows one schedule": Guard(
         _put(SlotBackend, "_taken", lambda *_: None), SCHEDULES, 0, 0, "nobody wished"
     ),
-    "a slot whose boots fail rests": Guard(_obstacle(Cause.EXHAUSTED), FAILING, 0, 0, "whose boots fail"),
+    "a slot whose boots fail rests": Guard(_obstacle(ObstacleKind.EXHAUSTED), FAILING, 0, 0, "whose boots fail"),
     "the autoscaler leaves scheduled machines": Guard(
-        _put(SlotBackend, "serve", lambda *_: Outcome()), LATE, 0, 0, "the autoscaler may take"
+        _put(SlotBackend, "serve", lambda *_: BackendResult()), LATE, 0, 0, "the autoscaler may take"
     ),
     "the autoscaler gets back what no schedule keeps": Guard(
-        _put(SlotBackend, "forget", lambda *_: Outcome()), LATE, 1, 0, "the autoscaler may not take"
+        _put(SlotBackend, "forget", lambda *_: BackendResult()), LATE, 1, 0, "the autoscaler may not take"
     ),
 }

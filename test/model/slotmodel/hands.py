@@ -11,12 +11,11 @@ Job and the slot's ledger, one after the other.
 from __future__ import annotations
 
 from homelab_api import names
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-
-from . import owner, schedules, world
-from .objects import is_ready
-from .stage import NODE, SLOT
-from .stored import DATED, SPOILT, STRIPPED, instant, store
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from slotmodel import owner, schedules, world
+from slotmodel.objects import is_ready
+from slotmodel.stage import NODE, SLOT
+from slotmodel.stored import DATED, SPOILT, STRIPPED, instant, store
 
 _LOCK = (
     names.ANNOTATION_LOCK,
@@ -43,7 +42,7 @@ def _on_the_reclaim(state):
     reclaim = state.find("NodeReclaim", SLOT)
     if reclaim is None:
         return
-    if reclaim.model.marked:
+    if reclaim.model.deleting:
         yield "somebody strips the NodeReclaim of its finalizer, and it is gone", state.put(reclaim.key)
     elif reclaim.body["metadata"].get("finalizers"):
         yield "somebody strips the NodeReclaim of its finalizer", state.put(_with(reclaim, finalizers=[]))
@@ -63,7 +62,7 @@ def _on_claims(state):
             continue
         gone = schedules.dismissed(state.put(claim.key))
         yield f"somebody takes claim {claim.name} away, finalizer and all", gone
-        if not model.marked:  # one that is marked goes with its finalizer
+        if not model.deleting:  # one that is marked goes with its finalizer
             stripped = _with(claim, finalizers=[], annotations={**claim.body["metadata"]["annotations"], STRIPPED: ""})
             yield f"somebody strips claim {claim.name} of its finalizer", state.put(stripped)
 
@@ -128,8 +127,8 @@ def _on_the_node(state):
 
 def owes(state):
     """Whether the slot remembers that its machine was asked for."""
-    debt = SlotDebt.read(state.find("Node", SLOT).model)
-    return debt is not None and debt.stands
+    debt = PendingShutdown.read(state.find("Node", SLOT).model)
+    return debt is not None and debt.is_pending
 
 
 def _with(entry, **metadata):

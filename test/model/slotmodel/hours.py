@@ -14,11 +14,10 @@ from enum import IntEnum
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
-from homelab_autoscaler.schedule import grace, reading
-from homelab_autoscaler.schedule.original import OriginalController
-from homelab_autoscaler.schedule.window import Change
-
-from .stored import AHEAD, BEFORE, LONG_BEFORE, age_of, at
+from homelab_autoscaler.schedule import evaluation, grace
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+from homelab_autoscaler.schedule.window import WindowChange
+from slotmodel.stored import AHEAD, BEFORE, LONG_BEFORE, age_of, at
 
 READABLE = "UTC"
 """The time zone of a schedule that can be understood; every other one stands for a schedule that cannot."""
@@ -75,7 +74,9 @@ def _active(calendar, moment, override=None):
 
 def _next_change(calendar, moment, override=None):
     del override
-    return next((Change(when.astimezone(UTC), opens) for when, opens in calendar.changes() if when > moment), None)
+    return next(
+        (WindowChange(when.astimezone(UTC), opens) for when, opens in calendar.changes() if when > moment), None
+    )
 
 
 def play(patch, stage):
@@ -93,11 +94,13 @@ def play(patch, stage):
             raise ValueError(schedule.timezone)
         return _Calendar(stage.fact("open"), zone)
 
-    patch.setattr(reading, "read", calendar)
-    patch.setattr(reading, "faults", lambda spec, name: ())
-    patch.setattr(reading, "excepted", lambda calendar, moment: None)
-    for module in (reading, grace):
+    patch.setattr(evaluation, "parse_schedule", calendar)
+    patch.setattr(evaluation, "validate_spec", lambda spec, name: ())
+    patch.setattr(evaluation, "active_exception", lambda calendar, moment: None)
+    for module in (evaluation, grace):
         patch.setattr(module, "active", _active)
         patch.setattr(module, "next_change", _next_change)
-    patch.setattr(reading.Readings, "of", lambda this, machine, now: reading.reading(machine, now))
-    patch.setattr(OriginalController, "serves", lambda this, now: None)
+    patch.setattr(
+        evaluation.ScheduleStateCache, "get", lambda this, machine, now: evaluation.evaluate_schedule(machine, now)
+    )
+    patch.setattr(FiveSpotDetector, "active_controller", lambda this, now: None)

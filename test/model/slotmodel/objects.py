@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-
-from .product import WINDOW
-from .stage import NAMESPACE, NODE, SLOT
-from .stored import instant, store
+from slotmodel.product import WINDOW
+from slotmodel.stage import NAMESPACE, NODE, SLOT
+from slotmodel.stored import instant, store
 
 
 def group():

@@ -9,13 +9,12 @@ from __future__ import annotations
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import ReclaimSource
-from homelab_autoscaler.claim.owner_request import last_handled
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-
-from . import schedules
-from .objects import is_ready
-from .stage import NAMESPACE, NODE, SLOT
-from .stored import REQUESTS, RETURN_PAUSES, age_of, instant, remembered, store
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from slotmodel import schedules
+from slotmodel.objects import is_ready
+from slotmodel.stage import NAMESPACE, NODE, SLOT
+from slotmodel.stored import REQUESTS, RETURN_PAUSES, age_of, instant, remembered, store
 
 UNDATED = "undated"
 """What a request states that states no instant."""
@@ -36,7 +35,7 @@ def request(objects):
     if marks.get(names.ANNOTATION_RECLAIM_REQUESTED) != "true" or not owned:
         return ""
     stated = marks.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, UNDATED)
-    last = last_handled(slot.model)
+    last = last_handled_request(slot.model)
     return "" if last is not None and (last.node_uid, last.requested_at) == (node.uid, stated) else stated
 
 
@@ -55,9 +54,9 @@ def closed(objects):
 
 def returns(state):
     """Whether the owner gives the machine back just now, so that claims of it may be made."""
-    reclaim, last = state.find("NodeReclaim", SLOT), last_handled(state.find("Node", SLOT).model)
+    reclaim, last = state.find("NodeReclaim", SLOT), last_handled_request(state.find("Node", SLOT).model)
     carried_out = reclaim is not None and last is not None and last.reclaim_uid == reclaim.uid
-    return carried_out and reclaim.model.marked and not request(state.objects)
+    return carried_out and reclaim.model.deleting and not request(state.objects)
 
 
 # --- what they do ----------------------------------------------------------------------------------------------------
@@ -69,7 +68,7 @@ def intents(state):
     if reclaim is None:
         if "reclaim" not in state.made:
             yield "the owner takes the machine", taken(state)
-    elif not reclaim.model.marked:
+    elif not reclaim.model.deleting:
         yield "the owner gives the machine back", state.put(_given_back(reclaim))._replace(at_work=False)
     if _at_rest(state):
         yield "the owner switches the machine on", state._replace(power=True, silent=0, at_work=True)
@@ -96,8 +95,8 @@ def has_agent(state):
 def _at_rest(state):
     """Whether the machine is off, and nobody but its owner has anything to do with it."""
     others = any(state.all(kind) for kind in ("NodeClaim", "NodeReclaim", "Job", "CoreNode"))
-    debt = SlotDebt.read(state.find("Node", SLOT).model)
-    owes = debt is not None and debt.stands
+    debt = PendingShutdown.read(state.find("Node", SLOT).model)
+    owes = debt is not None and debt.is_pending
     return has_agent(state) and not (state.power or state.stopped or others or owes)
 
 

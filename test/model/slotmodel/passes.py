@@ -11,11 +11,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from homelab_autoscaler.claim.owner_request import last_handled
-
-from . import rules
-from .stage import SLOT
-from .stored import by_kind
+from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from slotmodel import rules
+from slotmodel.stage import SLOT
+from slotmodel.stored import by_kind
 
 
 class _Question(NamedTuple):
@@ -28,7 +27,7 @@ class _Question(NamedTuple):
 def _taken_uids(state):
     """Uids that somebody may still remember."""
     taken = {pod.body["job"] for pod in state.all("Pod")}
-    handled = None if state.departed else last_handled(state.find("Node", SLOT).model)
+    handled = None if state.departed else last_handled_request(state.find("Node", SLOT).model)
     if handled is not None:
         taken.add(handled.reclaim_uid)
     return frozenset(taken | state.suspended.uids() if state.suspended is not None else taken)

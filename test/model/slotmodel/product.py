@@ -10,27 +10,27 @@ from types import SimpleNamespace
 
 from homelab_api import conditions
 from homelab_api.meta import KubeObject
-from homelab_autoscaler.claim import annotated, create, job_identity
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-from homelab_autoscaler.claim.slot_lock import read_lock
-from homelab_autoscaler.controllers import assemble
-from homelab_autoscaler.lifecycle import scopes
-from homelab_autoscaler.lifecycle.job_pods import JobPods
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.lifecycle.lock import LockRefusedError
-from homelab_autoscaler.lifecycle.pulse import _Seen
-from homelab_autoscaler.lifecycle.report import Reporter
-from homelab_autoscaler.lifecycle.scope import SlotScope
-from homelab_autoscaler.lifecycle.which_machine import identity_of, recorded
-from homelab_autoscaler.reclaim import comeback
-from homelab_autoscaler.reclaim.ejection import Ejection
+from homelab_autoscaler.claim import create
+from homelab_autoscaler.controllers import setup
+from homelab_autoscaler.lifecycle import snapshot_readers
+from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.node.heartbeat import _LeaseHistory
+from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+from homelab_autoscaler.reclaim import auto_return
+from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.runtime import ApiError, Request
 from homelab_autoscaler.settings import Settings
-
-from . import hours
-from .stage import NAMESPACE, NODE, SLOT, Stage, StageCache, StageClient, StageClock, StageLeadership
-from .state import CLAIM_NAMES
-from .stored import FLAPPING_TICKS, MAX_ATTEMPTS, NOW, OLDEST, RETURN_PAUSES, RETURN_TICKS, TICK, VISIBLE
+from homelab_autoscaler.slot import annotation_values, job_identity
+from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from slotmodel import hours
+from slotmodel.stage import NAMESPACE, NODE, SLOT, Stage, StageCache, StageClient, StageClock, StageLeadership
+from slotmodel.state import CLAIM_NAMES
+from slotmodel.stored import FLAPPING_TICKS, MAX_ATTEMPTS, NOW, OLDEST, RETURN_PAUSES, RETURN_TICKS, TICK, VISIBLE
 
 SETTINGS = Settings().model_copy(
     update={
@@ -110,19 +110,19 @@ def _remember(patch):
     Models come from the table of interned objects, so that equal ones are the same one. A scope, too, is evidence that
     nobody changes: all passes over the same objects share it, with everything that it has worked out.
     """
-    patch.setattr(annotated, "instant", cache(annotated.instant))
-    patch.setattr(ShutdownLedger, "parse", cache(ShutdownLedger.parse))
+    patch.setattr(annotation_values, "read_time", cache(annotation_values.read_time))
+    patch.setattr(ShutdownRecord, "parse", cache(ShutdownRecord.parse))
     patch.setattr(KubeObject, "to_json", _by_object(KubeObject.to_json))
-    patch.setattr(SlotDebt, "read", _by_object(SlotDebt.read))
-    patch.setattr(job_identity, "identity", _by_object(job_identity.identity))
-    for function in (read_lock, identity_of, recorded):
+    patch.setattr(PendingShutdown, "read", _by_object(PendingShutdown.read))
+    patch.setattr(job_identity, "identify_job", _by_object(job_identity.identify_job))
+    for function in (read_lock, reported_identity, recorded_identity):
         known = _by_object(function)
         for module in list(sys.modules.values()):  # whoever uses it has it under its own name
             if vars(module).get(function.__name__) is function and module.__name__.startswith("homelab_autoscaler."):
                 patch.setattr(module, function.__name__, known)
-    patch.setattr(scopes, "SlotScope", _Scopes(SlotScope))
+    patch.setattr(snapshot_readers, "SlotSnapshot", _Scopes(SlotSnapshot))
     for question in ("law_input", "settle_until", "shutdown_ended_at"):
-        patch.setattr(SlotScope, question, _by_scope(question, getattr(SlotScope, question)))
+        patch.setattr(SlotSnapshot, question, _by_scope(question, getattr(SlotSnapshot, question)))
 
 
 def _by_object(question):
@@ -195,30 +195,30 @@ class Product:
                 patch.setattr(module, "log", _Silent())
         _remember(patch)
         # What a slot reports is input to nothing, and the search does not keep it: it need not be computed.
-        patch.setattr(Reporter, "_phase", lambda reporter, scope: {})
-        patch.setattr(JobPods, "hindrance", lambda pods, job, now: ("", None))
-        patch.setattr(Reporter, "_write", _visible(Reporter._write))
-        patch.setattr(conditions, "readable", lambda text, limit=0: "")
-        patch.setattr(create, "claim_name_of", _claim_name)
+        patch.setattr(SlotStatusWriter, "_phase_fields", lambda reporter, scope: {})
+        patch.setattr(JobPodInspector, "check_start_problem", lambda pods, job, now: ("", None))
+        patch.setattr(SlotStatusWriter, "_write", _visible(SlotStatusWriter._write))
+        patch.setattr(conditions, "sanitize_message", lambda text, limit=0: "")
+        patch.setattr(create, "next_claim_name", _claim_name)
         self.stage = Stage()
         hours.play(patch, self.stage)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)
-        patch.setattr(comeback, "_PAUSES", pauses)
-        patch.setattr(Ejection, "_late", lambda ejection, uid: self.stage.late())
+        patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
+        patch.setattr(Ejector, "_has_timed_out", lambda ejection, uid: self.stage.late())
         manager = _Manager(self.stage)
-        assemble.assemble(manager, SETTINGS, assemble.AssemblyOptions())
+        setup.setup_controllers(manager, SETTINGS, setup.ControllerOptions())
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]
         self._reclaim = manager.reconcilers["reclaim"]
         self._request = manager.reconcilers["owner-request"]
-        self._pulse = self._slot._scopes._pulse
-        reversal = self._slot._reversal
-        self._lost = (reversal._going, reversal._pods._seen, reversal._unasked._claims)
+        self._pulse = self._slot._snapshots._heartbeats
+        reversal = self._slot._startup_canceller
+        self._lost = (reversal._deleted_jobs, reversal._pods._observations, reversal._unlaunched._claim_uids)
         self._slot._started_at = NOW - timedelta(seconds=TICK * OLDEST)
         operations = manager.reconcilers["operation"]
         self._monitor = operations._monitor
-        operations.ensure = self._ensure_monitor
+        operations.track = self._ensure_monitor
         self.surprises = {}
 
     def _ensure_monitor(self, namespace, name):
@@ -237,8 +237,8 @@ class Product:
         Returns:
             The memory afterwards; None if the pass did not look at it.
         """
-        self._pulse._seen = _Memory(self.stage)
-        self._pulse._heard = {}
+        self._pulse._history = _Memory(self.stage)
+        self._pulse._recent_samples = {}
         for memory in self._lost:
             memory.clear()
         try:
@@ -255,14 +255,14 @@ class Product:
                 kind, _, name = which.partition(" ")
                 reconciler = self._claim if kind == "claim" else self._schedule
                 reconciler.reconcile(Request(NAMESPACE, name))
-        except (ApiError, LockRefusedError):
+        except (ApiError, LockHeldError):
             # A monitor that failed tries again; a controller's request is queued again.
             self.stage.monitoring = self.stage.monitoring or which == "monitor"
         except Exception as error:  # noqa: BLE001 - the runtime catches everything, too, and counts it
             self.stage.monitoring = self.stage.monitoring or which == "monitor"
             where = traceback.extract_tb(error.__traceback__)[-1]
             self.surprises.setdefault(f"{which}: {type(error).__name__}: {error} ({where.name}:{where.lineno})", error)
-        return _note(self._pulse._seen) if "memory" in self.stage.looked else None
+        return _note(self._pulse._history) if "memory" in self.stage.looked else None
 
 
 class _Memory(dict):
@@ -291,7 +291,7 @@ def _recall(memory, shift):
     if not memory:
         return {}
     same, age, changed, unknown = memory
-    return {NODE: _Seen(_PRESENT_LEASE if same else "lease/0", -float((age + shift) * TICK), changed, unknown)}
+    return {NODE: _LeaseHistory(_PRESENT_LEASE if same else "lease/0", -float((age + shift) * TICK), changed, unknown)}
 
 
 def _note(seen):
@@ -299,5 +299,5 @@ def _note(seen):
     if entry is None:
         return ()
     if entry.version != _PRESENT_LEASE:  # the next look begins anew, whatever was seen before
-        return (False, 0, False, entry.unknown)
-    return (True, min(SILENT_AFTER, round(-entry.since / TICK)), entry.changed, entry.unknown)
+        return (False, 0, False, entry.node_unknown)
+    return (True, min(SILENT_AFTER, round(-entry.since / TICK)), entry.renewal_seen, entry.node_unknown)

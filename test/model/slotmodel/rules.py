@@ -11,17 +11,16 @@ from typing import NamedTuple
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, ReclaimCondition, ReclaimSource
-from homelab_autoscaler.claim.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
-from homelab_autoscaler.claim.moves import LEGAL_MOVES
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
+from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.lock import read_lock
-
-from . import owner as owners
-from . import schedule_rules
-from .product import SETTINGS
-from .stage import NODE, SLOT
-from .stored import NOW, SPOILT, STRIPPED, TICK, age_of
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from slotmodel import owner as owners
+from slotmodel import schedule_rules
+from slotmodel.product import SETTINGS
+from slotmodel.stage import NODE, SLOT
+from slotmodel.stored import NOW, SPOILT, STRIPPED, TICK, age_of
 
 _DAY = 86400.0
 OVERDUE = 1
@@ -90,7 +89,12 @@ def at_write(world, before, after):
     if kind == "ScheduledMachine" and after is not None:
         mark = owners.flipped(before.model, after.model)
         return "", False, Fact("flipped", "", after.name, mark) if mark else None
-    if kind == "NodeReclaim" and before is not None and not before.model.marked and (not after or after.model.marked):
+    if (
+        kind == "NodeReclaim"
+        and before is not None
+        and not before.model.deleting
+        and (not after or after.model.deleting)
+    ):
         return "", False, Fact("returned", str(before.model.spec.source), before.name, before.uid)
     if kind == "Node" and after is not None:
         return _at_lock(before.model, after.model), False, None
@@ -100,9 +104,9 @@ def at_write(world, before, after):
 def _at_lock(before, after):
     """A lock that binds is taken from nobody but an earlier leader of the same Lease."""
     old, new = read_lock(before), read_lock(after)
-    if old is None or new is None or old.owner == new.owner or old.until(NOW, _DAY, _DAY) <= NOW:
+    if old is None or new is None or old.owner == new.owner or old.expires_at(NOW, _DAY, _DAY) <= NOW:
         return ""
-    if not new.lease or old.lease != new.lease or old.generation[1] >= new.generation[1]:
+    if not new.lease_uid or old.lease_uid != new.lease_uid or old.holder[1] >= new.holder[1]:
         return f"{new.owner} takes the lock of {old.owner}, which binds"
     return ""
 
@@ -120,13 +124,13 @@ def _at_release(world, job):
     if pods:
         return f"Job {job.name} is released while pod {pods[0].name} runs", False, fact
     if kind_of(job) == names.JOB_TYPE_RECLAIM:
-        standing = [reclaim for reclaim in models(objects, "NodeReclaim") if not reclaim.marked]
+        standing = [reclaim for reclaim in models(objects, "NodeReclaim") if not reclaim.deleting]
         return "" if standing else f"Job {job.name} is released though nobody has the machine", True, fact
     if owners.holds(tuple(objects)):
         return f"Job {job.name} is released while the machine is in its owner's hands", True, fact
     if kind_of(job) == names.JOB_TYPE_SHUTDOWN and owners.closed(tuple(objects)):
         return f"Job {job.name} is released while the node is still closed for its owner", True, fact
-    live = [claim for claim in claims if claim.live]
+    live = [claim for claim in claims if claim.active]
     if kind_of(job) == names.JOB_TYPE_STARTUP:
         if not any(claim.uid == owner_uid(job) and claim.wants_machine for claim in live):
             return f"Job {job.name} is released though its claim does not want the machine", True, fact
@@ -149,8 +153,8 @@ def _at_release(world, job):
 
 def _slot_remembers(objects, uid):
     """Whether the slot itself says that the machine was asked for, for this claim."""
-    debt = SlotDebt.read(next(entry.model for entry in objects if entry.kind == "Node"))
-    return debt is not None and debt.stands and debt.claim in {uid, ""}
+    debt = PendingShutdown.read(next(entry.model for entry in objects if entry.kind == "Node"))
+    return debt is not None and debt.is_pending and debt.claim_uid in {uid, ""}
 
 
 def _counted(objects, job):
@@ -162,23 +166,23 @@ def _counted(objects, job):
     written = slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
     if written is None or written == SPOILT:
         return True  # It is written anew from the Jobs that are there, and this one is.
-    ledger = ShutdownLedger.read(slot)
+    ledger = ShutdownRecord.read(slot)
     # Where somebody took the claim away that counted it, the slot still knows for whom the Job is.
-    return ledger.job_name == job.name and (ledger.attempts > 0 or ledger.asker == owner_uid(job))
+    return ledger.job_name == job.name and (ledger.attempts > 0 or ledger.claim_uid == owner_uid(job))
 
 
 def _at_claim_write(world, before, after):
     if after is not None and after.status.shutdown_attempts > SETTINGS.max_attempts:
         return f"claim {before.name} counts shutdown {after.status.shutdown_attempts} in a row", False, None
     if after is not None and after.phase is not before.phase:
-        legal = LEGAL_MOVES[before.phase].get(after.phase, frozenset())
+        legal = LEGAL_TRANSITIONS[before.phase].get(after.phase, frozenset())
         if after.status.reason not in legal:
             return (
                 f"claim {before.name} moves from {before.phase} to {after.phase} as {after.status.reason}",
                 False,
                 None,
             )
-    if before.wants_machine and (after is None or after.marked):
+    if before.wants_machine and (after is None or after.deleting):
         return "", False, Fact("ended", "", before.name, before.uid)
     if before.committed and (after is None or not after.committed):
         return _at_letting_go(list(world.values()), before)
@@ -186,17 +190,17 @@ def _at_claim_write(world, before, after):
 
 
 def _at_letting_go(objects, claim):
-    if claim.live:
+    if claim.active:
         return f"claim {claim.name} lets go of its machine while it is live", False, None
     running = [job for job in models(objects, "Job") if owner_uid(job) == claim.uid and unfinished(job)]
     if running:
         return f"claim {claim.name} lets go while Job {running[0].name} is unfinished", False, None
     others = [
-        entry for entry in models(objects, "NodeClaim") if entry.live and entry.committed and entry.uid != claim.uid
+        entry for entry in models(objects, "NodeClaim") if entry.active and entry.committed and entry.uid != claim.uid
     ]
     slot = next(entry.model for entry in objects if entry.kind == "Node")
     doubted = any(entry.type == "PowerUnknown" and entry.status == "True" for entry in slot.status.conditions)
-    theirs = slot.marked and owners.holds(tuple(objects))  # It leaves, and its machine stays with its owner.
+    theirs = slot.deleting and owners.holds(tuple(objects))  # It leaves, and its machine stays with its owner.
     if others or doubted or theirs or claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return "", False, None
     return "", False, Fact("let go", "", claim.name, claim.uid)
@@ -218,7 +222,7 @@ def about_fact(state, fact, begun):
     if what == "returned":
         return owners.at_return(state, kind, begun)
     if what == "ended":
-        live = [claim for claim in models(state.objects, "NodeClaim") if claim.live]
+        live = [claim for claim in models(state.objects, "NodeClaim") if claim.active]
         ended = next(claim for claim in live if claim.uid == owner)
         return schedule_rules.at_end(begun, ended, len(live) - 1) if begun.hours else ""
     if what == "let go":
@@ -271,7 +275,7 @@ def at_command(state, pod):
         return f"pod {pod.name} sends its command beside another"
     if kind == names.JOB_TYPE_STARTUP:
         if not any(claim.uid == pod.body["owner"] and claim.committed for claim in claims):
-            heirs = [claim for claim in claims if claim.committed and claim.live]
+            heirs = [claim for claim in claims if claim.committed and claim.active]
             if not heirs and not _slot_remembers(state.objects, pod.body["owner"]):
                 return f"pod {pod.name} switches on a machine that nobody remembers"
     else:
@@ -337,9 +341,9 @@ def _restless(state):
     if unscheduled:
         return unscheduled
     slot = state.find("Node", SLOT).model
-    if slot.marked:
+    if slot.deleting:
         return "a slot that was deleted stays for ever"
-    live = [claim for claim in claims if claim.live]
+    live = [claim for claim in claims if claim.active]
     if any(claim.committed for claim in claims) and names.FINALIZER_SLOT not in slot.metadata.finalizers:
         return "the slot of a claim that carries its machine stays without its finalizer"
     if held:
@@ -348,8 +352,8 @@ def _restless(state):
         return "two claims stay live"
     if live:
         claim = live[0]
-        if claim.marked or claim.phase is not ClaimPhase.READY:
-            return f"claim {claim.name} stays {'marked' if claim.marked else claim.phase} for ever"
+        if claim.deleting or claim.phase is not ClaimPhase.READY:
+            return f"claim {claim.name} stays {'marked' if claim.deleting else claim.phase} for ever"
         if not claim.committed:
             return f"claim {claim.name} stays ready without its finalizer"
         if not state.power and "nodes" not in state.frozen:

@@ -5,14 +5,13 @@ from __future__ import annotations
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.claim.owner_request import HandledRequest
-
-from . import objects, owner
-from .hours import Hours
-from .schedules import KIND, schedule, turned
-from .stage import NAMESPACE, SLOT
-from .state import State
-from .stored import OLDEST, REQUESTS, instant, store
+from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
+from slotmodel import objects, owner
+from slotmodel.hours import Hours
+from slotmodel.schedules import KIND, schedule, turned
+from slotmodel.stage import NAMESPACE, SLOT
+from slotmodel.state import State
+from slotmodel.stored import OLDEST, REQUESTS, instant, store
 
 
 def start(name, intents, faults, hands=0):
@@ -208,7 +207,7 @@ def _taken():
 def _back_again():
     """A machine on schedule whose owner had it a moment ago: somebody enabled the schedule again."""
     state, before = _owned(_on_schedule()), REQUESTS[-1]
-    handled = HandledRequest("node", before, "earlier").text()
+    handled = HandledReclaimRequest("node", before, "earlier").serialize()
     slot, machine = state.find("Node", SLOT), state.find(KIND, "hours")
     told = {"nodeUid": "node", "requestedAt": before, "handledAt": instant(), "returnedAt": instant(), "returns": 1}
     return state.put(

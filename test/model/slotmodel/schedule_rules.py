@@ -10,12 +10,11 @@ from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1 import Call, ClaimPhase
 from homelab_autoscaler.claim import attempts
-
-from . import owner, schedules
-from .hours import Dismissed
-from .product import SETTINGS
-from .stage import NODE, SLOT
-from .stored import GRACE, NOW
+from slotmodel import owner, schedules
+from slotmodel.hours import Dismissed
+from slotmodel.product import SETTINGS
+from slotmodel.stage import NODE, SLOT
+from slotmodel.stored import GRACE, NOW
 
 
 def at_claiming(begun):
@@ -32,7 +31,7 @@ def at_claiming(begun):
 
 def exhausted(state):
     """Whether the slot rests because its boots have failed too often in a row."""
-    return attempts.exhausted(state.find("Node", SLOT).model.status.last_claim, NOW, SETTINGS)
+    return attempts.is_exhausted(state.find("Node", SLOT).model.status.last_claim, NOW, SETTINGS)
 
 
 def at_end(begun, claim, rivals):
@@ -46,7 +45,7 @@ def at_end(begun, claim, rivals):
     if rivals or schedules.killed(begun):
         return ""
     made_for = claim.metadata.annotations.get(ANNOTATION_MACHINE_UID)
-    if any(entry.model.marked and entry.uid == made_for for entry in begun.all(schedules.KIND)):
+    if any(entry.model.deleting and entry.uid == made_for for entry in begun.all(schedules.KIND)):
         return ""
     if schedules.outside(claim):
         return f"claim {claim.name} is ended though a person wants the machine outside its hours"
@@ -73,7 +72,7 @@ def at_tick(state, *, missed):
 def at_rest(state):
     """Judge where a run without further faults comes to rest."""
     machines = state.all(schedules.KIND)
-    marked = next((entry.name for entry in machines if entry.model.marked), "")
+    marked = next((entry.name for entry in machines if entry.model.deleting), "")
     if marked:
         return f"ScheduledMachine {marked} stays for ever"
     live = [entry.model for entry in state.all("NodeClaim") if entry.model.wants_machine]

@@ -9,12 +9,11 @@ from __future__ import annotations
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, Mode
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
-
-from .hours import READABLE, Dismissed, Hours
-from .objects import claim
-from .product import SETTINGS
-from .stage import NAMESPACE, SLOT
-from .stored import AHEAD, BEFORE, GRACE, OLDEST, TICK, age_of, before_change, instant, store
+from slotmodel.hours import READABLE, Dismissed, Hours
+from slotmodel.objects import claim
+from slotmodel.product import SETTINGS
+from slotmodel.stage import NAMESPACE, SLOT
+from slotmodel.stored import AHEAD, BEFORE, GRACE, OLDEST, TICK, age_of, before_change, instant, store
 
 KIND = "ScheduledMachine"
 LONGEST = GRACE + round(SETTINGS.job_timeout / TICK)
@@ -54,7 +53,7 @@ def schedule(name="hours", mode=Mode.ALWAYS, claim=None, **spec):
 
 def followed(state):
     """The one that the slot follows, None if there is none."""
-    standing = [entry for entry in state.all(KIND) if not entry.model.marked]
+    standing = [entry for entry in state.all(KIND) if not entry.model.deleting]
     return max(standing, key=lambda entry: entry.age, default=None)
 
 
@@ -129,7 +128,7 @@ def older(state, *, missed=False):
 def intents(state):
     """What people do to the schedule and with the slot."""
     for entry in state.all(KIND):
-        if not entry.model.marked:
+        if not entry.model.deleting:
             yield from _edits(state, entry)
     yield from _claims(state)
 
@@ -200,9 +199,9 @@ def _settled(state):
 
 def _claims(state):
     """Who claims the machine, as admission lets them, and who ends a claim."""
-    live = [entry for entry in state.all("NodeClaim") if entry.model.live]
+    live = [entry for entry in state.all("NodeClaim") if entry.model.active]
     for entry in live:
-        if not entry.model.marked:
+        if not entry.model.deleting:
             yield f"a hand ends claim {entry.name}", _ended(state, entry)
             if entry.model.phase is ClaimPhase.READY:
                 yield f"the autoscaler ends claim {entry.name}", _ended(state, entry, Reason.NODE_DELETED)

@@ -13,9 +13,9 @@ import time
 from collections import deque
 from dataclasses import dataclass, field
 
-from . import hands, rules, world
-from .passes import Passes
-from .state import LIMIT_SUSPENDED, Suspended
+from slotmodel import hands, rules, world
+from slotmodel.passes import Passes
+from slotmodel.state import LIMIT_SUSPENDED, Suspended
 
 
 class _Found(Exception):  # noqa: N818 - a result

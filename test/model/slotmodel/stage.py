@@ -12,7 +12,8 @@ import re
 from datetime import timedelta
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import probes, scopes
+from homelab_autoscaler.lifecycle import snapshot_readers
+from homelab_autoscaler.lifecycle.power_status import probes
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     ConflictError,
@@ -22,9 +23,8 @@ from homelab_autoscaler.runtime import (
     NotFoundError,
     PatchTestError,
 )
-from homelab_autoscaler.runtime.patch import merge
-
-from .stored import KINDS, NOW, TICK, instant, store
+from homelab_autoscaler.runtime.client.patch import merge
+from slotmodel.stored import KINDS, NOW, TICK, instant, store
 
 NAMESPACE = "lab"
 SLOT = "s"
@@ -190,8 +190,8 @@ class StageLister:
 
         No device is asked whether its machine is on: nothing goes by that.
         """
-        found = self.list() if index != probes.INDEX_PROBED else []
-        return [job for job in found if scopes.slot_of_job(job)] if self._kind == "Job" else found
+        found = self.list() if index != probes.INDEX_PROBE_SLOT else []
+        return [job for job in found if snapshot_readers.slot_of_job(job)] if self._kind == "Job" else found
 
 
 class StageCache:

@@ -7,11 +7,10 @@ import re
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api import names
-from homelab_autoscaler.claim.owner_request import return_until
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.lifecycle.scope import ended_at
-
-from .stored import (
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.slot.reclaim_request import return_grace_end
+from slotmodel.stored import (
     DATED,
     NODE_OLD,
     NOW,
@@ -28,7 +27,7 @@ from .stored import (
 )
 
 if TYPE_CHECKING:
-    from .hours import Hours
+    from slotmodel.hours import Hours
 
 LIMIT_RIVAL = 2
 """Ticks within which a leader that lost its lease finds out."""
@@ -219,8 +218,8 @@ def _last_word(objects):
     """Ticks since the last shutdown ended, or the last return was over; None without either."""
     slot = next(entry for entry in objects if entry.kind == "Node")
     marks = slot.body["metadata"]["annotations"]
-    told = [ShutdownLedger.read(slot.model).ended_at, return_until(slot.model)]
-    told += [ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
+    told = [ShutdownRecord.read(slot.model).ended_at, return_grace_end(slot.model)]
+    told += [job_ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
     ages = [round((NOW - at).total_seconds() / TICK) for at in told if at is not None]
     if names.ANNOTATION_POWER_DEBT in marks and slot.paid is not None:
         ages.append(slot.paid)

@@ -7,13 +7,12 @@ functions give what people and bad luck may do instead.
 from __future__ import annotations
 
 from homelab_api import names
-
-from . import owner, rules, schedules
-from .objects import claim, is_ready, node, with_ready
-from .product import JOB_TTL, NODE_LAG, SETTINGS, SILENT_AFTER
-from .stage import NAMESPACE, NODE, SLOT
-from .state import LIMIT_RIVAL
-from .stored import TICK, age_of, instant, store
+from slotmodel import owner, rules, schedules
+from slotmodel.objects import claim, is_ready, node, with_ready
+from slotmodel.product import JOB_TTL, NODE_LAG, SETTINGS, SILENT_AFTER
+from slotmodel.stage import NAMESPACE, NODE, SLOT
+from slotmodel.state import LIMIT_RIVAL
+from slotmodel.stored import TICK, age_of, instant, store
 
 PARTS = ("gc", "jobs", "pods", "kubelet", "nodes")
 """Parts of the world that can be slow: garbage collector, Job controller, scripts, kubelet, node lifecycle."""
@@ -253,7 +252,7 @@ def _claims(state):
         if found is None:
             if name not in state.made and (name == "a" or "a" in state.made):
                 yield f"claim {name} is made", state.put(claim(name))._replace(made=state.made | {name})
-        elif not found.model.marked and found.model.live:
+        elif not found.model.deleting and found.model.live:
             yield f"claim {name} is deleted", _deleted(state, found)
 
 

@@ -1,1 +1,4 @@
-"""The manager as it is installed: a process of its own, with its own service account and the roles in config/."""
+"""Runs the operator as it is installed: as a separate process with the ServiceAccount and RBAC from config/.
+
+Start with `cluster.InstalledCluster`.
+"""

@@ -1,6 +1,6 @@
-"""The whole product on virtual time: an hour of a pool in a moment, the same in every run.
+"""Runs the whole operator deterministically on virtual time, so that an hour passes in a moment.
 
-API server, Job controller, kubelets and machines are the sandbox's, on its manual clock. The operator is the
-product's own assembly, driven by one thread: events reach its controllers through its own mappers, and a test can hold
-them back, kill the operator between two writes and start it again.
+The API server, Job controller, kubelets and machines come from the sandbox and use its manual clock. The operator's
+real controllers run in a single thread. A test can delay their watch events, kill the operator between two writes and
+restart it. Start with `cluster.VirtualCluster`.
 """

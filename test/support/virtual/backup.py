@@ -1,27 +1,27 @@
-"""A backup of a virtual cluster's objects. Machines, and what runs on them, are not in it."""
+"""Backup and restore of a virtual cluster's API objects. The state of the machines is not included."""
 
 
 class Backup:
-    """Everything that is stored at the moment in which it is made."""
+    """A snapshot of all objects that are stored when it is created."""
 
     def __init__(self, cluster):
         self._cluster = cluster
         self._store = cluster.plane.server.store
-        self._kept = self._stored()
+        self._saved = self._read_store()
 
     def restore(self):
-        """Put it back, with its uids and under newer versions. The manager ends, and nothing else has run yet."""
+        """Kill the operator and restore the objects with their old UIDs and new resourceVersions."""
         self._cluster.kill()
-        self._put_back()
+        self._restore_objects()
 
-    def _stored(self):
-        return {(name, stored.key): stored for name, stored in self._store.everything()}
+    def _read_store(self):
+        return {(name, stored.key): stored for name, stored in self._store.all_objects()}
 
-    def _put_back(self):
-        present = self._stored()
-        for place, stored in present.items():
-            if place not in self._kept or self._kept[place].uid != stored.uid:
-                self._store.delete(*place)
-        for place, stored in self._kept.items():
-            if present.get(place) is not stored:
-                self._store.put(*place, stored.load())
+    def _restore_objects(self):
+        current = self._read_store()
+        for key, stored in current.items():
+            if key not in self._saved or self._saved[key].uid != stored.uid:
+                self._store.delete(*key)
+        for key, stored in self._saved.items():
+            if current.get(key) is not stored:
+                self._store.put(*key, stored.load())

@@ -1,4 +1,4 @@
-"""A cluster with machines and the operator, told what to do in plain statements while virtual time passes."""
+"""A cluster with simulated machines and the operator, which a test drives synchronously on virtual time."""
 
 from __future__ import annotations
 
@@ -13,38 +13,37 @@ from urllib.parse import parse_qs, urlsplit
 
 import orjson
 import yaml
-from lab.world import CRDS
+from harness.cluster import CRDS
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.claim.create import ClaimFactory
-from homelab_autoscaler.claim.create import Request as ClaimRequest
-from homelab_autoscaler.controllers.assemble import AssemblyOptions
-from homelab_autoscaler.lifecycle.job_spec import JobOptions
-from homelab_autoscaler.provider.failure import CallError
-from homelab_autoscaler.provider.index import PoolIndex
-from homelab_autoscaler.provider.pool import Pool
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
+from homelab_autoscaler.controllers.setup import ControllerOptions
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler
+from homelab_autoscaler.provider.state.index import PoolIndex
+from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Reply
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_autoscaler.settings import Settings
-from homelab_simulation.machines.room import MachineRoom
+from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
-from kube_sandbox import resources
+from kube_sandbox.apimachinery import resources
 from kube_sandbox.apiserver import ApiServer, ApiServerOptions
 from kube_sandbox.apiserver.request import ADMIN, ApiRequest, User
-from kube_sandbox.apiserver.store.objects import Change, Key, Stored
+from kube_sandbox.apiserver.store.objects import Change, Key, StoredObject
 from kube_sandbox.client import STRATEGIC_PATCH
 from kube_sandbox.clock import ManualSandboxClock
-from kube_sandbox.controlplane import ControlPlane, ControlPlaneOptions
+from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
+from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
-from kube_sandbox.simulators import SimulatorOptions
-from virtual.operator import WATCHED, Died, Leadership, Operator, Said
-from virtual.scripts import Script, ScriptRuntime
+from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
+from virtual.scripts import PowerScript, ScriptRuntime
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,20 +60,20 @@ _HOST_TIMINGS = KubeletTimings(ready_after=0.0, lease_renew=30.0, status_check=3
 
 
 @cache
-def _stored_crds() -> list[Stored]:
+def _stored_crds() -> list[StoredObject]:
     """Return our CRDs as an API server stores them. Validating them takes longer than many tests, so it runs once."""
     server = ApiServer(ManualSandboxClock(START))
     for file in sorted(CRDS.glob("*.yaml")):
         for body in yaml.load_all(file.read_bytes(), yaml.CSafeLoader):
-            at_once(server.local().create(resources.path(resources.CRDS), body))
+            run_sync(server.local().create(resources.path(resources.CRDS), body))
     return server.store.collection(_CRD_COLLECTION).items()
 
 
 class VirtualClock:
-    """The sandbox's clock, as the product's code asks for it. Waits inside a pass take no time.
+    """Adapts the sandbox clock to the operator's clock interface. Waits inside a reconcile return immediately.
 
     Attributes:
-        skew: by how much the operator's machine is ahead of everybody else.
+        skew: How far the operator's clock is ahead of the rest of the cluster.
     """
 
     def __init__(self, clock: ManualSandboxClock) -> None:
@@ -96,13 +95,13 @@ class VirtualClock:
         return False
 
 
-class Wire:
-    """A transport to the API server in this process, each request answered before it returns.
+class InProcessTransport:
+    """A synchronous transport to the in-process API server.
 
     Attributes:
-        before: called with (method, target, body) of each request before the server has it; may raise.
-        instead: asked before the server; an answer (code, body) is given in its place, None lets the request through.
-        after: the same, when the server has answered and the caller does not know yet.
+        before: Called with (method, target, body) before each request is sent. May raise.
+        interceptor: Called with (method, target). Returns (status, body) to respond in place of the server, or None.
+        after: Like `before`, but called after the server has responded and before the caller sees the response.
     """
 
     def __init__(self, handle: Any, user: User, time: ManualSandboxClock, clock: Any) -> None:
@@ -112,43 +111,47 @@ class Wire:
         self._clock = clock
         self.before: Callable[[str, str, bytes], None] = lambda *_: None
         self.after: Callable[[str, str, bytes], None] = lambda *_: None
-        self.instead: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
+        self.interceptor: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
         self.writes: list[str] = []
 
     def request(self, method: str, target: str, *, body: bytes | None = None, content_type: str = "", **_: Any) -> Any:
         self.before(method, target, body or b"")
-        refused = self.instead(method, target)
-        if refused is not None:
-            return Reply(refused[0], {"content-type": "application/json"}, refused[1])
+        intercepted = self.interceptor(method, target)
+        if intercepted is not None:
+            return Reply(intercepted[0], {"content-type": "application/json"}, intercepted[1])
         parts = urlsplit(target)
         headers = {"content-type": content_type or "application/json", "accept": "application/json"}
-        asked = ApiRequest(method, parts.path, parse_qs(parts.query), headers, body or b"", {}, self._user)
-        answer = at_once(self._handle(asked))
-        if answer.abort:
+        api_request = ApiRequest(method, parts.path, parse_qs(parts.query), headers, body or b"", {}, self._user)
+        response = run_sync(self._handle(api_request))
+        if response.abort:
             raise TransportError(f"{method} {target}: injected")
-        if method != "GET" and answer.status < 300:
+        if method != "GET" and response.status < 300:
             self.writes.append(f"{method} {parts.path}")
         self.after(method, target, body or b"")
         if isinstance(self._clock, ServerClock):
-            self._clock.heard(format_datetime(self._time.now(), usegmt=True), self._clock.monotonic())
-        return Reply(answer.status, {key.lower(): value for key, value in answer.headers}, answer.body)
+            self._clock.observe_date(format_datetime(self._time.now(), usegmt=True), self._clock.monotonic())
+        return Reply(response.status, {key.lower(): value for key, value in response.headers}, response.body)
 
     def close(self) -> None:
         return None
 
 
-def at_once(work: Any) -> Any:
-    """Run a coroutine that has nothing to wait for."""
+def run_sync(coroutine: Any) -> Any:
+    """Run a coroutine that never suspends, and return its result."""
     try:
-        work.send(None)
+        coroutine.send(None)
     except StopIteration as done:
         return done.value
-    work.close()
-    raise AssertionError("the API server had to wait: use no latencies and no webhooks here")
+    coroutine.close()
+    raise AssertionError("the API server call blocked: latencies and webhooks are not supported on virtual time")
 
 
-class Cluster:
-    """Everything, from `with` to its end. Times are true seconds, but they are virtual."""
+class VirtualCluster:
+    """The control plane, machines and operator. Use it as a context manager.
+
+    Durations are virtual seconds. Time passes only when the test advances it, for example with `run` or `until`. Call
+    `start` to start the operator.
+    """
 
     def __init__(
         self,
@@ -164,17 +167,15 @@ class Cluster:
         self.room = MachineRoom()
         simulators = SimulatorOptions(host_node=False, companions=(self.room, *companions))
         options = ControlPlaneOptions(server=server or ApiServerOptions(), simulators=simulators)
-        self.plane = ControlPlane(options, self.time)
-        self.said: list[Said] = []
-        self._lives = 0
+        self.plane = LocalControlPlane(options, self.time)
+        self.reported: list[RecordedEvent] = []
+        self._start_count = 0
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
-        self.operator: Operator | None = None
-        self.assembly = AssemblyOptions(namespace=NAMESPACE, jobs=JobOptions(driver_image=lambda: "manager"))
+        self.operator: VirtualOperator | None = None
+        self.assembly = ControllerOptions(namespace=NAMESPACE, jobs=JobOptions(driver_image=lambda: "manager"))
         self.failure: BaseException | None = None
-        self._instead: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
-
-    # --- its life ---------------------------------------------------------------------------------------------
+        self._interceptor: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
 
     def __enter__(self) -> Self:
         self._run(self.plane.start())
@@ -199,7 +200,7 @@ class Cluster:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         bugs: list[str] = []
         if self.operator is not None:
-            # Told last: a loop that is left open would fail the tests after this one.
+            # Report these after cleanup, because an event loop that is left open would fail later tests.
             bugs, self.operator.bugs = self.operator.bugs, []
         self.kill()
         for task in [*self._tasks, *self.scripts.tasks]:
@@ -216,94 +217,94 @@ class Cluster:
             self._changed.set()
 
     def _client(self, user: User, clock: Any) -> Client:
-        wire = Wire(self.plane.server.handle, user, self.time, clock)
+        transport = InProcessTransport(self.plane.server.handle, user, self.time, clock)
         if user is _OPERATOR:
-            wire.instead = self._answer_instead
-        return Client(ClientConfig(host="http://virtual"), clock, transport=wire)  # type: ignore[arg-type]
+            transport.interceptor = self._call_interceptor
+        return Client(ClientConfig(host="http://virtual"), clock, transport=transport)  # type: ignore[arg-type]
 
-    def start(self, vacant_since: datetime | None = None) -> Operator:
-        """Begin a life of the operator, with empty caches; `vacant_since` is what a Lease would tell it."""
-        assert self.operator is None, "one at a time"
-        self._lives += 1
+    def start(self, vacant_since: datetime | None = None) -> VirtualOperator:
+        """Start the operator with empty caches. `vacant_since` is the time since which the Lease had no holder."""
+        assert self.operator is None, "the operator is already running"
+        self._start_count += 1
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
-        leadership = Leadership(f"manager-{self._lives}", self._lives, self.time.now(), vacant_since)
-        self.operator = Operator(
-            self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.said
+        leadership = FakeLeadership(f"manager-{self._start_count}", self._start_count, self.time.now(), vacant_since)
+        self.operator = VirtualOperator(
+            self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.reported
         )
         self._changed = asyncio.Event()
         self._changed.set()
-        self._life = self.spawn(self._live(self.operator, self._changed))
+        self._operator_task = self.spawn(self._run_operator(self.operator, self._changed))
         return self.operator
 
-    def beside(self, namespace: str) -> Operator:
-        """Another installation, with a Lease of its own, for the pools of that namespace; it runs to the end."""
+    def start_second_operator(self, namespace: str) -> VirtualOperator:
+        """Start a second installation, with its own Lease, for the pools in `namespace`."""
         clock, store, changed = ServerClock(self.clock), self.plane.server.store, asyncio.Event()
-        leadership = Leadership("other", 1, self.time.now(), lease_uid="another-lease")
+        leadership = FakeLeadership("other", 1, self.time.now(), lease_uid="another-lease")
         options = replace(self.assembly, namespace=namespace)
-        other = Operator(store, self._client(_OPERATOR, clock), clock, self.settings, options, leadership, self.said)
+        other = VirtualOperator(
+            store, self._client(_OPERATOR, clock), clock, self.settings, options, leadership, self.reported
+        )
         store.listeners.append(lambda _: changed.set())
-        self.spawn(self._live(other, changed))
+        self.spawn(self._run_operator(other, changed))
         return other
 
-    def refuse_by(self, answer: Callable[[str, str], tuple[int, bytes] | None]) -> None:
-        """Somebody between the operator and the API server answers (method, target) in its place, or gives None."""
-        self._instead = answer
+    def intercept_requests(self, respond: Callable[[str, str], tuple[int, bytes] | None]) -> None:
+        """Intercept the operator's requests. `respond(method, target)` returns (status, body), or None to forward."""
+        self._interceptor = respond
 
-    def _answer_instead(self, method: str, target: str) -> tuple[int, bytes] | None:
-        return self._instead(method, target)
+    def _call_interceptor(self, method: str, target: str) -> tuple[int, bytes] | None:
+        return self._interceptor(method, target)
 
     def kill(self) -> None:
-        """End the operator between two instructions."""
+        """Stop the operator abruptly, if it is running."""
         if self.operator is None:
             return
         assert not self.operator.bugs, self.operator.bugs
         self.operator = None
-        self._life.cancel()
-        self._run(asyncio.gather(self._life, return_exceptions=True))
+        self._operator_task.cancel()
+        self._run(asyncio.gather(self._operator_task, return_exceptions=True))
 
-    def restart(self) -> Operator:
-        """A new process in the place of the old one."""
+    def restart(self) -> VirtualOperator:
+        """Kill the operator and start a new one."""
         self.kill()
         return self.start()
 
-    async def _live(self, operator: Operator, changed: asyncio.Event) -> None:
+    async def _run_operator(self, operator: VirtualOperator, changed: asyncio.Event) -> None:
         try:
             while True:
                 changed.clear()
-                wait = operator.turn()
+                wait = operator.tick()
                 if not changed.is_set():
-                    await self._pause(changed, wait)
+                    await self._wait_for_work(changed, wait)
                 else:
                     await asyncio.sleep(0)
-        except Died:
+        except OperatorKilled:
             return
         except AssertionError as error:
             self.failure = error
 
-    async def _pause(self, changed: asyncio.Event, wait: float | None) -> None:
+    async def _wait_for_work(self, changed: asyncio.Event, wait: float | None) -> None:
         waits = {asyncio.ensure_future(changed.wait())}
         if wait is not None:
             waits.add(asyncio.ensure_future(self.time.sleep(max(wait, 0.001))))
         try:
             await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
         finally:
-            for one in waits:
-                one.cancel()
+            for task in waits:
+                task.cancel()
 
-    def spawn(self, work: Any) -> Any:
-        """Begin something that goes on beside everything else."""
-        task = self._loop.create_task(work)
+    def spawn(self, coroutine: Any) -> Any:
+        """Run a coroutine as a background task until the cluster exits."""
+        task = self._loop.create_task(coroutine)
         self._tasks.append(task)
         return task
 
-    def _run(self, work: Any) -> Any:
-        return self._loop.run_until_complete(work)
-
-    # --- time -------------------------------------------------------------------------------------------------
+    def _run(self, coroutine: Any) -> Any:
+        return self._loop.run_until_complete(coroutine)
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance virtual time. Fails if a reconciler raised an unexpected exception."""
         if self.operator is not None and self.operator.has_work:
             self._changed.set()
         self._run(self.time.advance(seconds))
@@ -311,31 +312,29 @@ class Cluster:
             raise self.failure
         assert self.operator is None or not self.operator.bugs, self.operator.bugs
 
-    def until(self, what: str, holds: Callable[[], Any], within: float = 3600, step: float = 1.0) -> float:
-        """Let time pass until something holds; the seconds that it took."""
+    def until(self, what: str, predicate: Callable[[], Any], within: float = 3600, step: float = 1.0) -> float:
+        """Advance virtual time until `predicate` is true, and return the elapsed seconds."""
         begin = self.time.monotonic()
-        while not holds():
+        while not predicate():
             assert self.time.monotonic() - begin < within, f"not within {within} s: {what}\n{self.describe()}"
             self.run(step)
         return self.time.monotonic() - begin
 
     @property
     def seconds(self) -> float:
-        """Since the beginning."""
+        """Virtual seconds since the cluster was created."""
         return self.time.monotonic()
 
-    # --- people, Git and the autoscaler -----------------------------------------------------------------------
-
     def group(self, name: str = "pool", **spec: Any) -> None:
-        """A pool, or new settings of it."""
+        """Create a Group, or patch its spec if it exists."""
         with contextlib.suppress(NotFoundError):
             self.client.patch(Group, name, NAMESPACE, MergePatch({"spec": spec}))
             return
         self.client.create_json(Group, {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}, NAMESPACE)
 
     def slot_body(self, name: str, group: str = "pool", **spec: Any) -> JsonObject:
-        """A slot; a field that is None is left out."""
-        said = {
+        """Return the body of a slot. Spec fields that are None are omitted."""
+        fields = {
             "kubernetesNodeName": f"node-{name}",
             "startupPodSpec": {"image": "power", "command": ["on", name]},
             "shutdownPodSpec": {"image": "power", "command": ["off", name]},
@@ -343,7 +342,7 @@ class Cluster:
         }
         return {
             "metadata": {"name": name, "namespace": NAMESPACE, "labels": {names.LABEL_GROUP: group}},
-            "spec": {key: value for key, value in said.items() if value is not None},
+            "spec": {key: value for key, value in fields.items() if value is not None},
         }
 
     def machine(
@@ -359,7 +358,11 @@ class Cluster:
         declare: bool = True,
         **behaviour: Any,
     ) -> str:
-        """A machine and its slot."""
+        """Create a simulated machine and return its name.
+
+        Its slot is created too, unless `declare` is False. `says` is the (system UUID, machine ID) that the kubelet
+        reports.
+        """
         node = NodeSpec(
             f"node-{name}",
             labels={names.LABEL_GROUP: group},
@@ -368,15 +371,15 @@ class Cluster:
             system_uuid=says[0],
             machine_id=says[1],
         )
-        quick = {"boot_seconds": 60.0, "stop_seconds": 5.0, "firmware_delay": 1.0, **behaviour}
-        spec = MachineSpec(name, node, Behaviour().changed(quick), initially_on=on)
-        self.in_loop(lambda: self.room.fleet.add(spec) and None)
+        timings = {"boot_seconds": 60.0, "stop_seconds": 5.0, "firmware_delay": 1.0, **behaviour}
+        spec = MachineSpec(name, node, Behaviour().changed(timings), initially_on=on)
+        self.call_in_loop(lambda: self.room.fleet.add(spec) and None)
         if declare:
             self.client.create_json(Node, self.slot_body(name, group, **(slot or {})), NAMESPACE)
         return name
 
-    def in_loop(self, action: Callable[[], Any]) -> Any:
-        """Call something on the event loop."""
+    def call_in_loop(self, action: Callable[[], Any]) -> Any:
+        """Call a function on the event loop and return its result."""
 
         async def call() -> Any:
             return action()
@@ -384,32 +387,36 @@ class Cluster:
         return self._run(call())
 
     def at(self, machine: str) -> Any:
-        """The machine itself."""
+        """Return the simulated machine with this name."""
         return self.room.fleet[machine]
 
-    def behave(self, machine: str, **values: Any) -> None:
-        """From now on the machine behaves otherwise."""
-        self.in_loop(lambda: self.at(machine).change(self.at(machine).behaviour.changed(values)))
+    def set_behaviour(self, machine: str, **values: Any) -> None:
+        """Change fields of a simulated machine's behaviour."""
+        self.call_in_loop(lambda: self.at(machine).change(self.at(machine).behaviour.changed(values)))
 
-    def rename(self, machine: str, node: str) -> None:
-        """From its next start on the machine's kubelet registers under another name, and says what it said before."""
-        found = self.at(machine)
-        self.in_loop(lambda: setattr(found, "spec", replace(found.spec, node=replace(found.spec.node_spec, name=node))))
+    def rename_node(self, machine: str, node: str) -> None:
+        """Make the machine register under another Node name from its next boot, with unchanged hardware IDs."""
+        simulated = self.at(machine)
+        self.call_in_loop(
+            lambda: setattr(
+                simulated, "spec", replace(simulated.spec, node=replace(simulated.spec.node_spec, name=node))
+            )
+        )
 
-    def rebuild(self, machine: str, system_uuid: str, machine_id: str) -> None:
-        """From its next start on the machine says something else of itself."""
-        found = self.at(machine)
-        node = replace(found.spec.node_spec, system_uuid=system_uuid, machine_id=machine_id)
-        self.in_loop(lambda: setattr(found, "spec", replace(found.spec, node=node)))
+    def change_hardware_ids(self, machine: str, system_uuid: str, machine_id: str) -> None:
+        """Make the machine report another system UUID and machine ID from its next boot."""
+        simulated = self.at(machine)
+        node = replace(simulated.spec.node_spec, system_uuid=system_uuid, machine_id=machine_id)
+        self.call_in_loop(lambda: setattr(simulated, "spec", replace(simulated.spec, node=node)))
 
     def script(self, command: str, machine: str, **values: Any) -> None:
-        """From now on the script does this."""
-        self.scripts.scripts[command, machine] = Script(**values)
+        """Set how the machine's "on" or "off" script behaves. See `PowerScript` for the values."""
+        self.scripts.scripts[command, machine] = PowerScript(**values)
 
     def schedule(
         self, name: str = "hours", slot: str = "m", *, schedule: JsonObject | None = None, **spec: Any
     ) -> None:
-        """A ScheduledMachine of a slot, or new settings of it; open from 09:05 to 09:20 unless told otherwise."""
+        """Create a ScheduledMachine, or patch it if it exists. The default window is 09:05 to 09:20."""
         windows = {"windows": [{"from": "09:05", "to": "09:20"}]}
         if self.sm(name) is not None:
             changes = {**({"schedule": schedule} if schedule else {}), **spec}
@@ -421,133 +428,128 @@ class Cluster:
         }
         self.client.create_json(ScheduledMachine, body, NAMESPACE)
 
-    def clock_at(self, time: str) -> None:
-        """Let time pass until the clocks show this, in UTC, on the same day."""
+    def advance_to(self, time: str) -> None:
+        """Advance virtual time to "HH:MM" UTC on the current day."""
         hour, _, minute = time.partition(":")
         now = self.time.now()
         self.run((now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0) - now).total_seconds())
 
     def claim(self, slot: str = "m", call: Call = Call.INCREASE_SIZE, **request: Any) -> NodeClaim:
-        """What the provider, a schedule or a person at the command line does."""
+        """Create a claim as the provider, a schedule or the CLI does."""
         clock = self.operator.clock if self.operator else self.clock
         factory = ClaimFactory(self.client, clock, self.settings)
-        found = self.client.get(Node, slot, NAMESPACE)
-        return factory.create(found, ClaimRequest(call=call, **request), read_at=clock.monotonic())
+        slot_object = self.client.get(Node, slot, NAMESPACE)
+        return factory.create(slot_object, ClaimRequest(call=call, **request), read_at=clock.monotonic())
 
-    def claim_by_hand(self, name: str, slot: str = "m", **spec: Any) -> NodeClaim:
-        """A claim as a person writes it."""
+    def create_manual_claim(self, name: str, slot: str = "m", **spec: Any) -> NodeClaim:
+        """Create a claim as a user would with kubectl."""
         body = {
             "metadata": {"name": name, "namespace": NAMESPACE},
             "spec": {"slotRef": {"name": slot}, "call": "Manual", "group": "pool", **spec},
         }
         return self.client.create_json(NodeClaim, body, NAMESPACE)
 
-    def unclaim(self, claim: NodeClaim, reason: str = "NodeDeleted") -> None:
-        """Withdraw a claim."""
+    def delete_claim(self, claim: NodeClaim, reason: str = "NodeDeleted") -> None:
+        """Record the end reason on a claim and delete it."""
         patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_END_REASON: reason}}})
         self.client.patch(NodeClaim, claim.name, NAMESPACE, patch)
         self.client.delete(NodeClaim, claim.name, NAMESPACE)
 
     def ready(self, slot: str = "m", **request: Any) -> NodeClaim:
-        """A claim that has become ready."""
+        """Create a claim, wait until it is ready and return it."""
         claim = self.claim(slot, **request)
         self.until("ready", lambda: self.phase(claim) == "ready")
         return claim
 
     def pod(self, name: str, node: str = "node-m", labels: JsonObject | None = None, **annotations: str) -> None:
-        """A workload's pod on a node."""
+        """Create a workload pod on a Node."""
         body = {
             "metadata": {"name": name, "labels": labels or {"app": name}, "annotations": annotations},
             "spec": {"nodeName": node, "containers": [{"name": "c", "image": "app"}]},
         }
         self._admin("create", resources.PODS, body)
 
-    def annotate(self, found: KubeObject, annotations: dict[str, str | None]) -> None:
-        """Set annotations of an object; None takes one away."""
-        self.client.patch(
-            type(found), found.name, found.namespace, MergePatch({"metadata": {"annotations": annotations}})
-        )
+    def annotate(self, obj: KubeObject, annotations: dict[str, str | None]) -> None:
+        """Patch an object's annotations. None removes an annotation."""
+        self.client.patch(type(obj), obj.name, obj.namespace, MergePatch({"metadata": {"annotations": annotations}}))
 
     def taint(self, *taints: JsonObject, machine: str = "m") -> None:
-        """Somebody else puts taints on a node, or takes all away that are not ours or Kubernetes' conditions'."""
+        """Replace a Node's taints with the given ones, keeping the operator's own taints."""
         kept = [taint.to_json() for taint in self.node(machine).spec.taints if taint.key.startswith(names.GROUP)]
         self.client.patch(CoreNode, f"node-{machine}", None, MergePatch({"spec": {"taints": [*kept, *taints]}}))
 
-    def node_condition(self, kind: str, status: str, machine: str = "m") -> None:
-        """Somebody who watches over nodes says something of one; the node lifecycle controller makes it a taint."""
+    def set_node_condition(self, kind: str, status: str, machine: str = "m") -> None:
+        """Set a Node condition. The node lifecycle controller turns it into a taint."""
         entry = {"type": kind, "status": status, "reason": "Told", "message": "", "lastTransitionTime": None}
         target = resources.path(resources.NODES, name=f"node-{machine}", sub="status")
         body = {"status": {"conditions": [entry]}}
         self._run(self.plane.server.local().patch(target, body, STRATEGIC_PATCH))
 
     def namespace(self, name: str) -> None:
-        """One more namespace."""
+        """Create a namespace."""
         self._admin("create", resources.NAMESPACES, {"metadata": {"name": name}})
 
-    def budget(self, name: str, labels: JsonObject, allowed: int = 0) -> None:
-        """A disruption budget that allows no more than that; when it returns the budget counts its pods."""
+    def create_pdb(self, name: str, labels: JsonObject, allowed: int = 0) -> None:
+        """Create a PodDisruptionBudget with `maxUnavailable: allowed`, and wait until it has counted its pods."""
         spec = {"maxUnavailable": allowed, "selector": {"matchLabels": labels}}
-        self._admin("create", resources.BUDGETS, {"metadata": {"name": name}, "spec": spec})
+        self._admin("create", resources.POD_DISRUPTION_BUDGETS, {"metadata": {"name": name}, "spec": spec})
         self.run(5)
 
     def _admin(self, verb: str, resource: Any, body: JsonObject) -> JsonObject:
         full = {"apiVersion": resource.api_version, "kind": resource.kind, **body}
         target = resources.path(resource, NAMESPACE if resource.namespaced else None)
-        return at_once(getattr(self.plane.server.local(), verb)(target, full))
+        return run_sync(getattr(self.plane.server.local(), verb)(target, full))
 
-    # --- the autoscaler's side --------------------------------------------------------------------------------
-
-    def provider(self) -> tuple[Pool, Scaler]:
-        """The provider as a process that has just started sees the pool; it reads claims anew where it decides."""
+    def provider(self) -> tuple[PoolState, Scaler]:
+        """Build a new provider view and scaler from the operator's current caches."""
         self.run(0)
         index = PoolIndex()
         assert self.operator is not None
-        for kind in WATCHED:
-            for found in self.operator.cache.of[kind].list():
-                index.put(found)
+        for kind in WATCHED_KINDS:
+            for obj in self.operator.cache.of[kind].list():
+                index.put(obj)
         clock = self.operator.clock
-        pool = Pool(index, clock, self.settings, NAMESPACE)
+        pool = PoolState(index, clock, self.settings, NAMESPACE)
         return pool, Scaler(self.operator.client, pool, clock, self.settings)
 
     def target(self, group: str = "pool") -> int:
-        """NodeGroupTargetSize."""
+        """Return the result of NodeGroupTargetSize."""
         return self.provider()[0].view(group).target
 
     def increase(self, delta: int = 1, group: str = "pool") -> bool:
-        """NodeGroupIncreaseSize; whether it was granted."""
+        """Call NodeGroupIncreaseSize and return whether it succeeded."""
         try:
             self.provider()[1].increase(group, delta)
         except CallError:
             return False
         return True
 
-    def keep_asking(self, machines: int, seconds: float, group: str = "pool", every: float = 10.0) -> int:
-        """An autoscaler with pods that wait: it asks for what the target lacks. How often it was granted something."""
+    def run_autoscaler(self, machines: int, seconds: float, group: str = "pool", every: float = 10.0) -> int:
+        """Simulate an autoscaler that keeps requesting `machines` machines. Return how many were granted in total."""
         granted = 0
         end = self.seconds + seconds
         while self.seconds < end:
-            lacking = machines - self.target(group)
-            while lacking > 0 and not self.increase(lacking, group):
-                lacking -= 1
-            granted += max(0, lacking)
+            missing = machines - self.target(group)
+            while missing > 0 and not self.increase(missing, group):
+                missing -= 1
+            granted += max(0, missing)
             self.run(every)
         return granted
 
-    # --- looking ----------------------------------------------------------------------------------------------
-
     def get(self, kind: type[KubeObject], name: str, namespace: str | None = NAMESPACE) -> Any:
-        """An object, None if it is not there."""
+        """Return an object, or None if it does not exist."""
         with contextlib.suppress(NotFoundError):
             return self.client.get(kind, name, namespace)
         return None
 
     def raw(self, group: str, plural: str, name: str, namespace: str = NAMESPACE) -> JsonObject:
-        """An object as it is stored, with fields that our types do not know."""
+        """Return an object's stored JSON, including fields that our models do not have."""
         stored = self.plane.server.store.collection(f"{group}/{plural}").get(Key(namespace, name))
         assert stored is not None
         return stored.load()
 
     def sm(self, name: str = "hours") -> Any:
+        """Return the ScheduledMachine, or None if it does not exist."""
         return self.get(ScheduledMachine, name)
 
     def slot(self, name: str = "m") -> Any:
@@ -565,47 +567,48 @@ class Cluster:
     def pods(self) -> list[Pod]:
         return self.client.list(Pod, NAMESPACE).items
 
-    def fresh(self, claim: NodeClaim) -> Any:
-        """The claim as it is now; None if it is gone, or another of its name."""
-        found = self.get(NodeClaim, claim.name)
-        return found if found is not None and found.uid == claim.uid else None
+    def refetch(self, claim: NodeClaim) -> Any:
+        """Read a claim again. Return None if it was deleted or replaced by another with the same name."""
+        current = self.get(NodeClaim, claim.name)
+        return current if current is not None and current.uid == claim.uid else None
 
     def phase(self, claim: NodeClaim) -> str:
-        found = self.fresh(claim)
-        return "gone" if found is None else str(found.phase)
+        """Return the claim's phase, or "gone" if it was deleted or replaced."""
+        current = self.refetch(claim)
+        return "gone" if current is None else str(current.phase)
 
     def reason(self, claim: NodeClaim) -> str:
-        found = self.fresh(claim)
-        return "" if found is None else str(found.status.reason)
+        current = self.refetch(claim)
+        return "" if current is None else str(current.status.reason)
 
     def condition(self, obj: Any, kind: str) -> Any:
-        """A condition that holds, None if it does not."""
+        """Return the object's condition of this type if its status is True, otherwise None."""
         return next((entry for entry in obj.status.conditions if entry.type == kind and entry.status == "True"), None)
 
     def power(self, machine: str = "m") -> str:
-        """The truth."""
+        """Return the machine's actual power state."""
         return str(self.at(machine).power.value)
 
     def commands(self, machine: str = "m") -> list[str]:
-        """Power commands that reached the machine, in order."""
+        """Return the power commands that reached the machine, in order."""
         return [entry.command for entry in self.room.ledger.entries(machine)]
 
     def reasons(self, about: str = "") -> list[str]:
-        """Reasons of events, of one object or of all."""
-        return [entry.reason for entry in self.said if about in {"", entry.name}]
+        """Return the reasons of the recorded Events, for the object named `about` or for all objects."""
+        return [entry.reason for entry in self.reported if about in {"", entry.name}]
 
     def writes(self, since: int = 0) -> list[Any]:
-        """What was written to the API server."""
+        """Return entries of the API server's write log."""
         return self.plane.server.writes.since(since)
 
     def describe(self) -> str:
-        """For what a failing test says."""
+        """Return a summary of the cluster for failure messages."""
         lines = [f"at {self.seconds:.1f} s, machines {[(m.name, m.power.value) for m in self.room.fleet]}"]
         for slot in self.client.list(Node, NAMESPACE).items:
-            said = [f"{entry.type}={entry.status}/{entry.reason}" for entry in slot.status.conditions]
-            lines.append(f"slot {slot.name}: {slot.status.phase} {said} {slot.metadata.annotations}")
+            conditions = [f"{entry.type}={entry.status}/{entry.reason}" for entry in slot.status.conditions]
+            lines.append(f"slot {slot.name}: {slot.status.phase} {conditions} {slot.metadata.annotations}")
         lines += [
-            f"claim {claim.name}: {claim.phase} {claim.status.reason} marked={claim.marked} "
+            f"claim {claim.name}: {claim.phase} {claim.status.reason} deleting={claim.deleting} "
             f"committed={claim.committed} shutdowns={claim.status.shutdown_attempts} {claim.status.message}"
             for claim in self.claims()
         ]
@@ -619,5 +622,5 @@ class Cluster:
             for sm in self.client.list(ScheduledMachine, NAMESPACE).items
         ]
         lines += [f"pod {pod.name}: {pod.status.phase}" for pod in self.pods()]
-        lines += [f"{entry.at:%H:%M:%S} {entry.name} {entry.reason} {entry.message}" for entry in self.said[-12:]]
+        lines += [f"{entry.at:%H:%M:%S} {entry.name} {entry.reason} {entry.message}" for entry in self.reported[-12:]]
         return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""The product without its threads: its assembly, with queues and timers that one loop works off."""
+"""Runs the operator's real controllers in one thread, with simple replacements for caches, queues and timers."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers.assemble import assemble
-from homelab_autoscaler.lifecycle.lock import LockRefusedError
+from homelab_autoscaler.controllers.setup import setup_controllers
+from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, Request
-from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
 if TYPE_CHECKING:
@@ -22,25 +22,25 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import JsonObject, KubeObject
-    from homelab_autoscaler.controllers.assemble import AssemblyOptions
+    from homelab_autoscaler.controllers.setup import ControllerOptions
     from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.settings import Settings
     from kube_sandbox.apiserver.store import Store
 
-WATCHED = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
-_MOST_PASSES = 2000
-"""At one instant. More than that is a pass that wakes itself."""
-_MOST_AT_ONCE_AGAIN = 200
-"""How often in a row a pass may ask for the next one within a twentieth of a second."""
+WATCHED_KINDS = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
+_MAX_RECONCILES_PER_TICK = 2000
+"""More reconciles than this without time passing indicate a hot loop."""
+_MAX_IMMEDIATE_REQUEUES = 200
+"""This many consecutive requeues of 50 ms or less for one object indicate a hot loop."""
 
 
-class Died(BaseException):
-    """The process ends here. Nothing of the product may catch it."""
+class OperatorKilled(BaseException):
+    """Simulates a crash. It is a BaseException so that operator code does not catch it."""
 
 
 @dataclass(frozen=True)
-class Said:
-    """An event that the product recorded."""
+class RecordedEvent:
+    """A Kubernetes Event that the operator recorded."""
 
     at: Any
     kind: str
@@ -51,8 +51,8 @@ class Said:
 
 
 @dataclass
-class Leadership:
-    """Who leads, as the product sees it."""
+class FakeLeadership:
+    """A leader election state in which this operator is always the leader."""
 
     identity: str
     transitions: int
@@ -67,12 +67,12 @@ class Leadership:
         return None
 
 
-class Recorder:
-    """Keeps events instead of writing them, but for repetitions that the true one drops."""
+class FakeEventRecorder:
+    """Appends Events to a list, with the same deduplication as the real recorder."""
 
-    def __init__(self, clock: Any, said: list[Said]) -> None:
+    def __init__(self, clock: Any, events: list[RecordedEvent]) -> None:
         self._clock = clock
-        self._said = said
+        self._events = events
         self._last: dict[tuple[str, ...], float] = {}
 
     def event(
@@ -90,12 +90,12 @@ class Recorder:
             if now - self._last.get(key, -window) < window:
                 return
             self._last[key] = now
-        self._said.append(Said(self._clock.now(), type(obj).__name__, obj.name, type_, reason, message))
+        self._events.append(RecordedEvent(self._clock.now(), type(obj).__name__, obj.name, type_, reason, message))
 
 
 @dataclass
-class Mirror:
-    """What the process has seen of one kind: a cache, with its indexes computed when they are asked."""
+class FakeInformer:
+    """The cached objects of one kind. Indexes are computed on demand."""
 
     kind: type[KubeObject]
     objects: dict[tuple[str, str], Any] = field(default_factory=dict)
@@ -104,7 +104,7 @@ class Mirror:
     namespace: str | None = None
 
     def take(self, key: tuple[str, str], body: JsonObject) -> Any:
-        """Keep what the process keeps of an object."""
+        """Transform an object, store it and return it."""
         self.objects[key] = self.kind.from_json(self.transform(body) if self.transform else body)
         return self.objects[key]
 
@@ -112,24 +112,24 @@ class Mirror:
         return self.objects.get((namespace or "", name))
 
     def list(self, namespace: str | None = None) -> list[Any]:
-        return [found for key, found in sorted(self.objects.items()) if namespace in {None, key[0]}]
+        return [obj for key, obj in sorted(self.objects.items()) if namespace in {None, key[0]}]
 
     def index_values(self, index: str) -> list[str]:
-        return list(dict.fromkeys(value for found in self.list() for value in self.indexers[index](found)))
+        return list(dict.fromkeys(value for obj in self.list() for value in self.indexers[index](obj)))
 
     def by_index(self, index: str, value: str) -> list[Any]:
-        return [found for _, found in sorted(self.objects.items()) if value and value in self.indexers[index](found)]
+        return [obj for _, obj in sorted(self.objects.items()) if value and value in self.indexers[index](obj)]
 
 
-class Mirrors:
-    """In place of the cache."""
+class FakeCache:
+    """Replaces the manager's cache."""
 
     def __init__(self) -> None:
-        self.of = {kind: Mirror(kind) for kind in WATCHED}
+        self.of = {kind: FakeInformer(kind) for kind in WATCHED_KINDS}
 
     def informer(
         self, kind: type[KubeObject], *, namespace: str | None = None, indexers: Any = None, transform: Any = None
-    ) -> Mirror:
+    ) -> FakeInformer:
         self.of[kind].namespace = namespace or self.of[kind].namespace
         self.of[kind].indexers.update(indexers or {})
         self.of[kind].transform = transform or self.of[kind].transform
@@ -138,17 +138,17 @@ class Mirrors:
     def on_failure(self, observer: Any) -> None:
         del observer
 
-    def lister(self, kind: type[KubeObject]) -> Mirror:
+    def lister(self, kind: type[KubeObject]) -> FakeInformer:
         return self.of[kind]
 
 
-class Operator:
-    """One life of the operator.
+class VirtualOperator:
+    """One operator process, from its start until it is killed.
 
     Attributes:
-        held: kinds whose events do not arrive at present.
-        passes: how many passes each controller has made.
-        bugs: exceptions that no pass may end with, as text.
+        paused_kinds: Kinds whose watch events are currently withheld.
+        reconcile_counts: The number of reconciles by controller name.
+        bugs: Unexpected exceptions and hot loops, as text.
     """
 
     def __init__(
@@ -157,28 +157,28 @@ class Operator:
         client: Client,
         clock: Any,
         settings: Settings,
-        options: AssemblyOptions,
-        leadership: Leadership,
-        said: list[Said],
+        options: ControllerOptions,
+        leadership: FakeLeadership,
+        events: list[RecordedEvent],
     ) -> None:
         self.client = client
         self.clock = clock
-        self.cache = Mirrors()
-        self.recorder = Recorder(clock, said)
+        self.cache = FakeCache()
+        self.recorder = FakeEventRecorder(clock, events)
         self.leadership = leadership
         self.reconcilers: dict[str, Any] = {}
-        self.handlers: dict[type[KubeObject], list[Any]] = {kind: [] for kind in WATCHED}
-        self.held: set[type[KubeObject]] = set()
-        self.passes: dict[str, int] = {}
+        self.handlers: dict[type[KubeObject], list[Any]] = {kind: [] for kind in WATCHED_KINDS}
+        self.paused_kinds: set[type[KubeObject]] = set()
+        self.reconcile_counts: dict[str, int] = {}
         self.bugs: list[str] = []
         self._store = store
-        self._skipped_held = False
-        self._seen: dict[type[KubeObject], int] = {}
+        self._skipped_paused = False
+        self._seen_revisions: dict[type[KubeObject], int] = {}
         self._queue: dict[tuple[str, Request], None] = {}
         self._timers: dict[tuple[str, Request], float] = {}
         self._failures: dict[tuple[str, Request], int] = {}
-        self._hurried: dict[tuple[str, Request], int] = {}
-        assemble(self, settings, options)  # type: ignore[arg-type]
+        self._immediate_requeues: dict[tuple[str, Request], int] = {}
+        setup_controllers(self, settings, options)  # type: ignore[arg-type]
 
     def add_controller(self, spec: ControllerSpec, reconciler: Any) -> SimpleNamespace:
         """Implement `Manager.add_controller`: run the reconciler from this loop instead of from worker threads."""
@@ -188,41 +188,39 @@ class Operator:
         return SimpleNamespace(enqueue=partial(self.enqueue, spec.name))
 
     def enqueue(self, controller: str, request: Request) -> None:
-        """Ask for a pass of a controller."""
+        """Queue a reconcile request for a controller."""
         self._queue[controller, request] = None
 
-    # --- the loop ---------------------------------------------------------------------------------------------
-
-    def turn(self) -> float | None:
-        """Hear what happened, do what is due; seconds until something is due by itself."""
-        for _ in range(_MOST_PASSES):
-            self._listen()
-            key = self._next()
+    def tick(self) -> float | None:
+        """Process watch events and run all due reconciles. Return the seconds until the next timer, or None."""
+        for _ in range(_MAX_RECONCILES_PER_TICK):
+            self._poll_store()
+            key = self._next_due()
             if key is None:
                 break
             self._timers.pop(key, None)
-            self._pass(key)
+            self._process(key)
         else:
-            raise AssertionError(f"the passes never end: {dict(self.passes)}")
+            raise AssertionError(f"the reconciles never end: {dict(self.reconcile_counts)}")
         now = self.clock.monotonic()
         return None if not self._timers else max(0.0, min(self._timers.values()) - now)
 
     @property
     def has_work(self) -> bool:
-        """Whether requests are queued, or the last turn left events of a held kind unread."""
-        return bool(self._queue) or self._skipped_held
+        """Whether requests are queued, or events of a paused kind have not been processed yet."""
+        return bool(self._queue) or self._skipped_paused
 
-    def before_turn(self) -> None:
-        """Take in what there is, without any pass."""
-        self._listen()
+    def sync_caches(self) -> None:
+        """Update the caches and queue requests without reconciling."""
+        self._poll_store()
 
     def resync(self) -> None:
-        """Wake every object of every controller, as a list does."""
-        for kind in WATCHED:
-            for found in self.cache.of[kind].list():
-                self._tell(kind, CreateEvent(found))
+        """Send a create event for every cached object, as an initial list does."""
+        for kind in WATCHED_KINDS:
+            for obj in self.cache.of[kind].list():
+                self._dispatch(kind, CreateEvent(obj))
 
-    def _next(self) -> tuple[str, Request] | None:
+    def _next_due(self) -> tuple[str, Request] | None:
         for key in self._queue:
             del self._queue[key]
             return key
@@ -230,67 +228,67 @@ class Operator:
         due = [(at, key) for key, at in self._timers.items() if at <= now]
         return min(due)[1] if due else None
 
-    def _listen(self) -> None:
-        self._skipped_held = bool(self.held)
-        for kind in WATCHED:
-            if kind in self.held or self._seen.get(kind) == self._store.revision:
+    def _poll_store(self) -> None:
+        self._skipped_paused = bool(self.paused_kinds)
+        for kind in WATCHED_KINDS:
+            if kind in self.paused_kinds or self._seen_revisions.get(kind) == self._store.revision:
                 continue
-            self._seen[kind] = self._store.revision
-            mirror = self.cache.of[kind]
+            self._seen_revisions[kind] = self._store.revision
+            informer = self.cache.of[kind]
             collection = self._store.collection(f"{kind.resource.group}/{kind.resource.plural}")
-            present = {tuple(entry.key): entry for entry in collection.items(mirror.namespace)}
-            for key in [key for key in mirror.objects if key not in present]:
-                self._tell(kind, DeleteEvent(mirror.objects.pop(key)))
-            for key, entry in present.items():
-                known = mirror.objects.get(key)
-                if known is not None and known.metadata.resource_version == str(entry.revision):
+            stored = {tuple(entry.key): entry for entry in collection.items(informer.namespace)}
+            for key in [key for key in informer.objects if key not in stored]:
+                self._dispatch(kind, DeleteEvent(informer.objects.pop(key)))
+            for key, entry in stored.items():
+                cached = informer.objects.get(key)
+                if cached is not None and cached.metadata.resource_version == str(entry.revision):
                     continue
-                found = mirror.take(key, entry.load())
-                self._tell(kind, CreateEvent(found) if known is None else UpdateEvent(known, found))
+                obj = informer.take(key, entry.load())
+                self._dispatch(kind, CreateEvent(obj) if cached is None else UpdateEvent(cached, obj))
 
-    def _tell(self, kind: type[KubeObject], event: Any) -> None:
+    def _dispatch(self, kind: type[KubeObject], event: Any) -> None:
         for controller, handler, predicate in self.handlers[kind]:
             if predicate(event):
                 for request in handler(event):
                     self._queue[controller, request] = None
 
-    def _pass(self, key: tuple[str, Request]) -> None:
+    def _process(self, key: tuple[str, Request]) -> None:
         controller, request = key
-        self.passes[controller] = self.passes.get(controller, 0) + 1
+        self.reconcile_counts[controller] = self.reconcile_counts.get(controller, 0) + 1
         try:
             wait = self._reconcile(controller, request)
             self._failures.pop(key, None)
-            self._hurry(key, wait)
+            self._detect_hot_loop(key, wait)
         except ConflictError:
             wait = 0.05
-        except LockRefusedError as refusal:
-            wait = max(0.05, (refusal.until - self.clock.now()).total_seconds())
+        except LockHeldError as rejection:
+            wait = max(0.05, (rejection.until - self.clock.now()).total_seconds())
         except ApiError:
             self._failures[key] = self._failures.get(key, 0) + 1
             wait = min(60.0, 0.5 * 2.0 ** self._failures[key])
-        except Exception as error:  # noqa: BLE001 - the runtime goes on after any of them, too
+        except Exception as error:  # noqa: BLE001 - the real runtime also continues after any exception
             self.bugs.append(f"{controller} {request}: {error!r}")
             wait = 1.0
         if wait is not None:
             due = self.clock.monotonic() + wait
             self._timers[key] = min(due, self._timers.get(key, due))
 
-    def _hurry(self, key: tuple[str, Request], wait: float | None) -> None:
-        """A pass that asks for itself at once, time and again, waits for something that is over."""
-        hurried = self._hurried.get(key, 0) + 1 if wait is not None and wait <= 0.05 else 0
-        self._hurried[key] = hurried
-        if hurried == _MOST_AT_ONCE_AGAIN:
-            self.bugs.append(f"{key[0]} {key[1]}: it wakes itself without an end")
+    def _detect_hot_loop(self, key: tuple[str, Request], wait: float | None) -> None:
+        """Report a reconciler that keeps requeueing immediately, which means that it waits for a time in the past."""
+        count = self._immediate_requeues.get(key, 0) + 1 if wait is not None and wait <= 0.05 else 0
+        self._immediate_requeues[key] = count
+        if count == _MAX_IMMEDIATE_REQUEUES:
+            self.bugs.append(f"{key[0]} {key[1]}: requeues immediately in an endless loop")
 
     def _reconcile(self, controller: str, request: Request) -> float | None:
         return self.reconcilers[controller].reconcile(request).requeue_after
 
 
 @contextlib.contextmanager
-def holding(operator: Operator, *kinds: type[KubeObject]):
-    """Keep the events of these kinds back; at the end the operator lists anew."""
-    operator.held.update(kinds)
+def pause_watch_events(operator: VirtualOperator, *kinds: type[KubeObject]):
+    """Withhold the watch events of these kinds. After the block, the operator catches up as if by a relist."""
+    operator.paused_kinds.update(kinds)
     try:
         yield
     finally:
-        operator.held.difference_update(kinds)
+        operator.paused_kinds.difference_update(kinds)

@@ -1,4 +1,4 @@
-"""The node that runs lifecycle Jobs, on virtual time: what a power script does is data."""
+"""A pod runtime for lifecycle Jobs on virtual time. Power scripts are described by data instead of executed."""
 
 from __future__ import annotations
 
@@ -6,29 +6,29 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from homelab_autoscaler.claim.job_identity import ENV_SLOT
-from kube_sandbox.kubelet.runtime import Exit, NotReadyYetError, StartError
-from virtual.drivers import DriverRun, order_of
+from homelab_autoscaler.slot.job_identity import ENV_SLOT
+from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
+from virtual.drivers import DriverRun, power_request_of
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
-    from homelab_simulation.machines.room import MachineRoom
+    from homelab_simulation.machines.companion import MachineRoom
     from kube_sandbox.clock import SandboxClock
 
 
 @dataclass(frozen=True)
-class Script:
-    """What happens when a lifecycle Job's container runs.
+class PowerScript:
+    """The simulated behaviour of a lifecycle Job's container.
 
     Attributes:
-        seconds: until it ends.
-        sends: how often it sends its power command, at its start.
-        code: exit code; None: 0 if the machine acknowledged, else 1.
-        hangs: it never ends by itself, and does not hear SIGTERM.
-        image_missing: the container never starts.
-        trouble: what the kubelet meets when it prepares the pod, or starts the container.
-        says: its termination message; one who speaks hears SIGTERM, and ends with its own code.
-        killed_after: of a power driver that runs as it is: how many waits and requests it lives for.
+        seconds: How long it runs.
+        sends: How many times it sends its power command when it starts.
+        code: Its exit code. None means 0 if the machine acknowledged the command, otherwise 1.
+        hangs: It never exits and ignores SIGTERM.
+        image_missing: It never starts because of ImagePullBackOff.
+        trouble: An error that the kubelet gets when it prepares the pod or starts the container.
+        says: Its termination message. If set, it exits with its own code instead of 137 when it is stopped.
+        killed_after: Run the real power driver and kill it after this many sleeps and requests.
     """
 
     seconds: float = 0.5
@@ -42,48 +42,48 @@ class Script:
 
 
 class ScriptRuntime:
-    """A PodRuntime for pods whose command is `["on" or "off", machine]`, and for those of power drivers.
+    """A `PodRuntime` for driver pods and for pods whose command is `["on", machine]` or `["off", machine]`.
 
-    A driver's pod runs the product's own driver against the machine's BMC, unless a script says what becomes of it.
+    A driver pod runs the real driver against the simulated BMC, unless a script overrides its behaviour.
 
     Attributes:
-        scripts: (command, machine) to what its script does, for those that do not simply obey.
-        runs: (command, machine, Job) of every container that was started.
+        scripts: Behaviour overrides by (command, machine). Other scripts send their command once.
+        runs: (command, machine, Job name) of every container that was started.
     """
 
     def __init__(self, clock: SandboxClock, room: MachineRoom) -> None:
         self._clock = clock
         self._room = room
         self._fleet = room.fleet
-        self.scripts: dict[tuple[str, str], Script] = {}
+        self.scripts: dict[tuple[str, str], PowerScript] = {}
         self.runs: list[tuple[str, str, str]] = []
         self.tasks: list[asyncio.Task[None]] = []
 
     async def prepare(self, pod: JsonObject) -> None:
-        command, machine = _asked(pod)
-        while self.scripts.get((command, machine), Script()).image_missing:
+        command, machine = _command_and_machine(pod)
+        while self.scripts.get((command, machine), PowerScript()).image_missing:
             raise NotReadyYetError("no such image", waiting="ImagePullBackOff")
-        if isinstance(trouble := self.scripts.get((command, machine), Script()).trouble, NotReadyYetError):
-            raise trouble
+        if isinstance(error := self.scripts.get((command, machine), PowerScript()).trouble, NotReadyYetError):
+            raise error
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> Any:
         del attempt, container
-        command, machine = _asked(pod)
-        if isinstance(trouble := self.scripts.get((command, machine), Script()).trouble, StartError):
-            raise trouble
+        command, machine = _command_and_machine(pod)
+        if isinstance(error := self.scripts.get((command, machine), PowerScript()).trouble, StartError):
+            raise error
         job = pod["metadata"]["ownerReferences"][0]["name"]
         self.runs.append((command, machine, job))
-        order, script = order_of(pod), self.scripts.get((command, machine))
-        if order is not None and (script is None or script.killed_after is not None):
-            driven = DriverRun(self._clock, order, job, self._bmc, script.killed_after if script else None)
-            self.tasks.append(driven.timer)
-            return driven
-        script = script or Script()
+        power_request, script = power_request_of(pod), self.scripts.get((command, machine))
+        if power_request is not None and (script is None or script.killed_after is not None):
+            driver_run = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after if script else None)
+            self.tasks.append(driver_run.timer)
+            return driver_run
+        script = script or PowerScript()
         acknowledged = True
         for _ in range(script.sends):
             acknowledged = self._fleet[machine].command(command, job).acknowledged
         code = script.code if script.code is not None else int(not acknowledged)
-        run = _Run(self._clock, script, code)
+        run = _ScriptRun(self._clock, script, code)
         if run.timer is not None:
             self.tasks.append(run.timer)
         return run
@@ -99,33 +99,33 @@ class ScriptRuntime:
         del pod
 
 
-def _asked(pod: JsonObject) -> tuple[str, str]:
-    """The command, and the machine that it is for."""
+def _command_and_machine(pod: JsonObject) -> tuple[str, str]:
+    """Return the pod's power command and target machine."""
     container = pod["spec"]["containers"][0]
-    order = order_of(pod)
-    if order is None:
+    power_request = power_request_of(pod)
+    if power_request is None:
         command, machine = container["command"]
         return command, machine
-    said = {entry["name"]: entry.get("value") for entry in container["env"]}
-    return order.way.value, said[ENV_SLOT]
+    env = {entry["name"]: entry.get("value") for entry in container["env"]}
+    return power_request.action.value, env[ENV_SLOT]
 
 
-class _Run:
-    def __init__(self, clock: SandboxClock, script: Script, code: int) -> None:
+class _ScriptRun:
+    def __init__(self, clock: SandboxClock, script: PowerScript, code: int) -> None:
         self._clock = clock
         self._script = script
-        self._code = code if script.says else 137
-        self._exit: asyncio.Future[Exit] = asyncio.get_running_loop().create_future()
+        self._stop_code = code if script.says else 137
+        self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
         self.timer: asyncio.Task[None] | None = None
         if not script.hangs:
-            self.timer = asyncio.get_running_loop().create_task(self._end(script.seconds, code))
+            self.timer = asyncio.get_running_loop().create_task(self._exit_after(script.seconds, code))
 
-    async def _end(self, seconds: float, code: int) -> None:
+    async def _exit_after(self, seconds: float, code: int) -> None:
         await self._clock.sleep(seconds)
         if not self._exit.done():
-            self._exit.set_result(Exit(code, self._clock.now(), message=self._script.says))
+            self._exit.set_result(ContainerExit(code, self._clock.now(), message=self._script.says))
 
-    async def wait(self) -> Exit:
+    async def wait(self) -> ContainerExit:
         return await asyncio.shield(self._exit)
 
     async def stop(self, grace: float) -> None:
@@ -134,4 +134,4 @@ class _Run:
         if self.timer is not None:
             self.timer.cancel()
         if not self._exit.done():
-            self._exit.set_result(Exit(self._code, self._clock.now(), message=self._script.says))
+            self._exit.set_result(ContainerExit(self._stop_code, self._clock.now(), message=self._script.says))

@@ -10,9 +10,9 @@ from homelab_api import names
 from homelab_api.crd import definitions
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.lifecycle.power_command import steps
-from homelab_autoscaler.power.order import Way
-from homelab_autoscaler.schedule.grammar import faults, warnings
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec
 from homelab_autoscaler.settings import Settings
 
 CONFIG = Path(__file__).resolve().parents[3] / "config"
@@ -75,8 +75,8 @@ def test_the_sample_claim_names_a_sample_slot_and_has_a_deadline_to_come():
 
 def test_no_sample_carries_a_secret():
     for slot in samples(Node):
-        for way in Way:
-            (step,) = steps(slot.spec.power, way)
+        for way in Action:
+            (step,) = driver_steps(slot.spec.power, way)
             assert dict(step.secrets()) == {"secretName": f"bmc-{slot.name}", "caSecretName": "bmc-authority"}
             assert step.settings.keys() - dict(step.secrets()) == {"address"}
 
@@ -84,4 +84,4 @@ def test_no_sample_carries_a_secret():
 def test_the_sample_schedule_names_a_sample_slot_and_nothing_in_it_is_refused():
     (schedule,) = samples(ScheduledMachine)
     assert schedule.spec.slot_ref.name in {slot.name for slot in samples(Node)}
-    assert (faults(schedule.spec, schedule.name), warnings(schedule.spec)) == ([], [])
+    assert (validate_spec(schedule.spec, schedule.name), spec_warnings(schedule.spec)) == ([], [])

@@ -84,7 +84,9 @@ def printed(kind, *, wide):
 
 @pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
 def test_the_committed_files_are_what_the_types_say():
-    assert load("generate_crds").differing() == [], "run hack/generate_crds.py and commit what it writes"
+    assert load("generate_crds").limit_mismatch_conditions() == [], (
+        "run hack/generate_crds.py and commit what it writes"
+    )
 
 
 def test_the_largest_of_them_leaves_room_for_what_kubectl_apply_keeps_of_it():
@@ -96,15 +98,18 @@ def test_the_generator_notices_a_file_that_was_edited_by_hand(tmp_path, monkeypa
     generator = load("generate_crds")
     monkeypatch.setattr(generator, "TARGET", tmp_path)
     assert generator.main() == 0
-    assert generator.differing() == []
+    assert generator.limit_mismatch_conditions() == []
     (tmp_path / "infra.homecluster.dev_nodes.yaml").write_text("kind: Other\n")
     (tmp_path / "infra.homecluster.dev_gone.yaml").write_text("kind: Gone\n")
-    assert generator.differing() == ["infra.homecluster.dev_gone.yaml", "infra.homecluster.dev_nodes.yaml"]
+    assert generator.limit_mismatch_conditions() == [
+        "infra.homecluster.dev_gone.yaml",
+        "infra.homecluster.dev_nodes.yaml",
+    ]
     monkeypatch.setattr("sys.argv", ["generate_crds.py", "--check"])
     assert generator.main() == 1
     monkeypatch.setattr("sys.argv", ["generate_crds.py"])
     assert generator.main() == 0
-    assert generator.differing() == []
+    assert generator.limit_mismatch_conditions() == []
 
 
 def test_the_generated_yaml_says_what_the_definitions_say():

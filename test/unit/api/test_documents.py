@@ -11,8 +11,8 @@ from homelab_api.crd import DEFINITIONS, field_descriptions
 from homelab_api.fivespot import v1alpha1
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.phase import LAW
-from homelab_autoscaler.schedule.law import LAW as SCHEDULE_LAW
+from homelab_autoscaler.phase import RULES
+from homelab_autoscaler.schedule.table import SCHEDULE_RULES as SCHEDULE_LAW
 from homelab_autoscaler.settings import Settings
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -28,14 +28,14 @@ def generator():
 
 @pytest.mark.requirement("CHANGE-5", "CHANGE-9")
 def test_the_committed_documents_are_what_the_code_says(generator):
-    assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
+    assert generator.limit_mismatch_conditions() == [], "run hack/generate_docs.py and commit what it writes"
 
 
 def test_a_stale_document_is_noticed_and_rewritten(generator, tmp_path, monkeypatch):
     monkeypatch.setattr(generator, "DOCS", tmp_path)
     monkeypatch.setattr("sys.argv", ["generate_docs.py"])
     assert generator.main() == 0
-    assert generator.differing() == []
+    assert generator.limit_mismatch_conditions() == []
     (tmp_path / "input-law.md").write_text("by hand\n")
     monkeypatch.setattr("sys.argv", ["generate_docs.py", "--check"])
     assert generator.main() == 1
@@ -47,8 +47,8 @@ def test_no_page_needs_a_kustomize_beside_the_one_in_kubectl():
 
 
 def test_the_table_of_the_law_has_every_row(generator):
-    lines = [line for line in generator.law_table().splitlines()[2:] if line.startswith("|")]
-    assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in LAW]
+    lines = [line for line in generator.decision_table_markdown().splitlines()[2:] if line.startswith("|")]
+    assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in RULES]
 
 
 @pytest.mark.requirement("CHANGE-6")
@@ -64,7 +64,7 @@ def test_the_reference_names_every_field_of_every_kind(generator):
 
 
 def test_the_page_of_schedules_has_every_row_of_their_table_and_every_fact_that_it_asks(generator):
-    page = generator.schedule_law_page()
+    page = generator.schedule_table_page()
     assert re.findall(r"^\| (\w+) \|", page, re.MULTILINE) == [row.number for row in SCHEDULE_LAW]
     for name in {name for row in SCHEDULE_LAW for name in row.when}:
         assert f"\n- `{name}`: " in page
@@ -85,7 +85,7 @@ def test_every_mark_says_what_it_is(generator):
 
 def test_every_word_of_a_vocabulary_says_what_it_is(generator):
     page = generator.api_page()
-    for words in generator.WORDS:
+    for words in generator.ENUMS:
         for entry in words:
             assert f"- `{entry.value}`: " in page, entry
 

@@ -13,25 +13,25 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ScheduledMa
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler import zones
-from homelab_autoscaler.claim import annotated
-from homelab_autoscaler.claim.owner_request import last_handled
-from homelab_autoscaler.claim.rehearsal import Rehearsal
-from homelab_autoscaler.claim.slot_debt import SlotDebt
-from homelab_autoscaler.claim.standstill import Freeze, StoodStill
-from homelab_autoscaler.install.pool import pool_of
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.lifecycle.probes import Probed
-from homelab_autoscaler.lifecycle.which_machine import recorded as recorded_identity
+from homelab_autoscaler.install.pool import generate_pool
+from homelab_autoscaler.lifecycle.node.identity import recorded_identity
+from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.pod_policy import PodPolicy
-from homelab_autoscaler.power.order import PowerOrder
-from homelab_autoscaler.provider.template import quantity
+from homelab_autoscaler.power.request import PowerRequest
+from homelab_autoscaler.provider.template import parse_quantity
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
-from homelab_autoscaler.schedule.backend.node_taints import recorded as recorded_taints
-from homelab_autoscaler.schedule.grammar import faults
-from homelab_autoscaler.webhook.claims import ClaimAdmission
-from homelab_autoscaler.webhook.machines import ScheduledMachineAdmission
-from homelab_autoscaler.webhook.slots import GroupAdmission, SlotAdmission
+from homelab_autoscaler.schedule.backend.capi.node import applied_taints as recorded_taints
+from homelab_autoscaler.schedule.parser import validate_spec
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.freeze import ClaimPause, FreezeAnnotation
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.webhook.claims import ClaimValidator
+from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
+from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
 SIZE = 200_000
 HOSTILE = {
@@ -50,7 +50,7 @@ hostile = pytest.mark.parametrize("text", HOSTILE.values(), ids=HOSTILE)
 
 
 @hostile
-@pytest.mark.parametrize("parse", [parse_duration, quantity, zones.zone, PowerOrder.read])
+@pytest.mark.parametrize("parse", [parse_duration, parse_quantity, zones.load_zone, PowerRequest.from_json])
 def test_parser_rejects_hostile_text_with_short_message(parse, text):
     with pytest.raises(ValueError, match=r"(?s)\A.{1,400}\Z"):
         parse(text)
@@ -64,23 +64,37 @@ def test_hostile_annotation_is_treated_as_unreadable(make, text):
         return obj.model_copy(update={"metadata": obj.metadata.model_copy(update={"annotations": annotations})})
 
     readers = [
-        (make.slot(), (last_handled, Rehearsal.read, SlotDebt.read, ShutdownLedger.read, Probed.read)),
+        (
+            make.slot(),
+            (
+                last_handled_request,
+                PowerCycleTestAnnotation.read,
+                PendingShutdown.read,
+                ShutdownRecord.read,
+                ProbeRecord.read,
+            ),
+        ),
         (make.slot(), (recorded_identity,)),
-        (make.group(), (Freeze.read,)),
-        (make.claim(), (StoodStill.read,)),
+        (make.group(), (FreezeAnnotation.read,)),
+        (make.claim(), (ClaimPause.read,)),
         (CoreNode.from_json({"metadata": {"name": "n"}}), (recorded_taints,)),
     ]
     for obj, functions in readers:
         for read in functions:
             assert read(annotated_with(obj, text)) == read(annotated_with(obj, "?")), read
-    for read in (annotated.instant, annotated.seconds, annotated.duration, annotated.count):
+    for read in (
+        annotation_values.read_time,
+        annotation_values.read_seconds,
+        annotation_values.read_duration,
+        annotation_values.read_count,
+    ):
         assert read(text) is None, read
 
 
 @hostile
 def test_hostile_quantity_from_a_kubelet_counts_as_zero(text):
     node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"allocatable": {"cpu": text}}})
-    group, _ = pool_of([node], [], frozenset(), "pool", "lab", "redfish").objects
+    group, _ = generate_pool([node], [], frozenset(), "pool", "lab", "redfish").objects
     assert group["spec"]["template"]["capacity"]["cpu"] == "0"
 
 
@@ -126,10 +140,10 @@ FIELDS = {
 def test_webhook_denies_hostile_field_with_short_response(make, field, text):
     kind, spec = FIELDS[field]
     handler = {
-        NodeClaim: ClaimAdmission(missing, nothing, missing, "manager", lambda: make.at(0)),
-        Group: GroupAdmission(nothing),
-        Node: SlotAdmission(missing, nothing, nothing, PodPolicy(images=("power",)), missing),
-        ScheduledMachine: ScheduledMachineAdmission(missing, nothing, "manager"),
+        NodeClaim: ClaimValidator(missing, nothing, missing, "manager", lambda: make.at(0)),
+        Group: GroupValidator(nothing),
+        Node: SlotValidator(missing, nothing, nothing, PodPolicy(images=("power",)), missing),
+        ScheduledMachine: ScheduledMachineValidator(missing, nothing, "manager"),
     }[kind]
     base = {"slotRef": {"name": "m"}, "group": "pool", "call": "Manual"}
     response = review(handler, {"metadata": {"name": "x", "namespace": "lab"}, "spec": base | spec(HOSTILE[text])})
@@ -140,16 +154,16 @@ def test_webhook_denies_hostile_field_with_short_response(make, field, text):
 
 def test_webhook_response_lists_a_limited_number_of_causes():
     spec = {"slotRef": {"name": "m"}, "schedule": SCHEDULE, "killIfCommands": [" "] * 5_000}
-    response = review(ScheduledMachineAdmission(missing, nothing, "manager"), {"metadata": {"name": "x"}, "spec": spec})
+    response = review(ScheduledMachineValidator(missing, nothing, "manager"), {"metadata": {"name": "x"}, "spec": spec})
     assert len(response) < 50_000
 
 
 def test_schedule_with_too_many_windows_is_one_fault():
     schedule = {"windows": [{"days": ["," * 200], "from": "09:00", "to": "10:00"}] * 1_000}
     machine = ScheduledMachine.from_json({"metadata": {}, "spec": {"slotRef": {"name": "m"}, "schedule": schedule}})
-    assert [fault.field for fault in faults(machine.spec)] == ["spec.schedule.windows"]
+    assert [fault.field for fault in validate_spec(machine.spec)] == ["spec.schedule.windows"]
 
 
 def test_api_error_that_repeats_a_denial_prefix_is_not_a_denial():
     message = "ValidatingAdmissionPolicy 'a' with binding '" * 20_000
-    assert errors._kind_of(409, "Conflict", {}, message) is errors.ConflictError
+    assert errors._error_class(409, "Conflict", {}, message) is errors.ConflictError

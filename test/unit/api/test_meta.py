@@ -109,7 +109,7 @@ def test_a_condition_has_one_of_three_statuses():
 def test_a_claim_without_a_phase_is_pending_and_live():
     claim = NodeClaim.from_json({"spec": {"slotRef": {"name": "s"}, "call": "Manual", "group": "g"}})
     assert claim.phase == "pending"
-    assert claim.live
+    assert claim.active
     assert claim.wants_machine
     assert not claim.committed
 
@@ -118,6 +118,6 @@ def test_a_replacement_has_a_null_for_what_is_gone_but_not_in_a_list_which_is_ta
     said = {"type": "Ready", "status": "True", "reason": "", "message": ""}
     status = NodeClaim.from_json(
         {"spec": {"slotRef": {"name": "w1"}, "call": "Manual", "group": "g"}, "status": {"conditions": [said]}}
-    ).status.to_replacement()
+    ).status.to_replacement_patch()
     assert status["finishedAt"] is None
     assert status["conditions"] == [said]

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from homelab_api import v2alpha1
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.fivespot import v1alpha1
 from homelab_api.polarity import ConditionType, Polarity, Severity
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
@@ -44,7 +44,7 @@ def test_type_on_both_slot_and_claim_has_one_polarity():
     ],
 )
 def test_severity_depends_on_status_and_reason(types, kind, status, reason, expected):
-    assert types.severity(condition(kind, status, reason)) is expected
+    assert types.severity(new_condition(kind, status, reason)) is expected
 
 
 @pytest.mark.parametrize("file", ["prometheus/rules.yaml", "components/grafana/homelab-autoscaler.json"])

@@ -17,11 +17,11 @@ from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, Volume
 
 
 def rules_of(annotated):
-    return [mark for mark in get_args(annotated)[1:] if isinstance(mark, schema.Rule)]
+    return [mark for mark in get_args(annotated)[1:] if isinstance(mark, schema.CelRule)]
 
 
 def rules_of_field(model, name):
-    return [mark for mark in model.model_fields[name].metadata if isinstance(mark, schema.Rule)]
+    return [mark for mark in model.model_fields[name].metadata if isinstance(mark, schema.CelRule)]
 
 
 def broken(rules, value):

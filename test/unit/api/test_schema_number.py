@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.crd import definitions
-from homelab_api.revision import FIELDS, SCHEMA
+from homelab_api.revision import FIELD_DIGESTS, SCHEMA_REVISION
 
 
 def fields(schema, path):
@@ -29,7 +29,7 @@ def test_other_fields_take_a_new_number():
         for line in fields(version["schema"]["openAPIV3Schema"], f"{crd['metadata']['name']}/{version['name']}")
     ]
     digest = hashlib.sha256("\n".join(sorted(lines)).encode()).hexdigest()[:16]
-    assert FIELDS[-1] == digest, (
+    assert FIELD_DIGESTS[-1] == digest, (
         f'append "{digest}" to FIELDS in api/homelab_api/revision.py, then run generate_crds.py and generate_chart.py'
     )
-    assert {crd["metadata"]["annotations"][names.ANNOTATION_SCHEMA] for crd in crds} == {str(SCHEMA)}
+    assert {crd["metadata"]["annotations"][names.ANNOTATION_SCHEMA] for crd in crds} == {str(SCHEMA_REVISION)}

@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from pages import DOCS
+from doc_snippets import DOCS
 
 ROOT = DOCS.parent
 pytestmark = pytest.mark.timeout(300)

@@ -1,13 +1,13 @@
 """Reasons why a slot cannot be claimed."""
 
 from homelab_api import names
-from homelab_autoscaler.claim.availability import SlotFacts, obstacles
+from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 
 
 def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings):
     def causes(slot=None, claims=(), jobs=(), node=None, *, held=False, rivals=()):
-        facts = SlotFacts(slot or make.slot(), claims, jobs, node, held, rivals)
-        return [obstacle.cause for obstacle in obstacles(facts, make.now, settings)]
+        facts = AvailabilityInput(slot or make.slot(), claims, jobs, node, held, rivals)
+        return [obstacle.kind for obstacle in find_obstacles(facts, make.now, settings)]
 
     silent, gone = (
         make.node("Unknown", "NodeStatusUnknown"),

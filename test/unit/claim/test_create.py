@@ -5,7 +5,7 @@ from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, Reason
-from homelab_autoscaler.claim.create import ClaimFactory, Request, SlotGoneError, SlotTakenError
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotGoneError, SlotTakenError
 from homelab_autoscaler.claim.names import claim_name
 from homelab_autoscaler.runtime.errors import (
     ConflictError,
@@ -16,7 +16,7 @@ from homelab_autoscaler.runtime.errors import (
     UnavailableError,
 )
 
-BY_HAND = Request(Call.MANUAL)
+BY_HAND = ClaimRequest(Call.MANUAL)
 LOST_REPLIES = [
     TransportError("reset"),
     InternalServerError("boom", status=500),
@@ -44,7 +44,7 @@ def rival(store, claim_of, slot, **how):
 
 @pytest.mark.requirement("CLAIM-127", "STATE-151")
 def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, settings, slot):
-    claim = factory.create(slot, Request(Call.INCREASE_SIZE, timedelta(minutes=20)), read_at=clock.monotonic())
+    claim = factory.create(slot, ClaimRequest(Call.INCREASE_SIZE, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
     assert claim.metadata.labels == {names.LABEL_GROUP: "lab", names.LABEL_NODE: "w1"}
     assert [(owner.kind, owner.uid) for owner in claim.metadata.owner_references] == [("Node", slot.uid)]
@@ -58,7 +58,7 @@ def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, s
 
 @pytest.mark.requirement("CLAIM-110", "STATE-80")
 def test_the_deadline_is_never_earlier_than_the_boot_budget(factory, clock, settings, slot):
-    claim = factory.create(slot, Request(Call.MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
+    claim = factory.create(slot, ClaimRequest(Call.MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 
@@ -109,7 +109,7 @@ def test_the_wait_for_the_digest_ends_when_the_ended_claim_is_collected(factory,
 @pytest.mark.requirement("CLAIM-35")
 def test_a_cancelled_pending_claim_leaves_its_name_free(factory, clock, store, slot):
     first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert factory.withdraw(first, Reason.DELETED_BY_HAND)
+    assert factory.release(first, Reason.DELETED_BY_HAND)
     second = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert second.name == first.name
     assert second.uid != first.uid
@@ -151,21 +151,21 @@ def test_a_live_claim_that_was_there_before_wins_and_ours_is_withdrawn(factory, 
 @pytest.mark.requirement("CLAIM-33")
 def test_a_claim_created_after_ours_is_withdrawn_if_nothing_was_done_with_it(factory, clock, store, slot, claim_of):
     store.faults.append(
-        Fault(verb="list", meanwhile=lambda: rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1)))
+        Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1)))
     )
     ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert [claim.uid for claim in live(store)] == [ours.uid]
 
 
 def test_within_one_second_the_order_of_writes_tells_which_claim_is_newer(factory, clock, store, slot, claim_of):
-    store.faults.append(Fault(verb="list", meanwhile=lambda: rival(store, claim_of, slot, created=clock.now())))
+    store.faults.append(Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now())))
     ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert [claim.uid for claim in live(store)] == [ours.uid]
 
 
 def test_a_claim_of_the_same_second_that_is_under_way_keeps_the_slot(factory, clock, store, slot, claim_of):
     store.faults.append(
-        Fault(verb="list", meanwhile=lambda: rival(store, claim_of, slot, created=clock.now(), phase="booting"))
+        Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now(), phase="booting"))
     )
     with pytest.raises(SlotTakenError):
         factory.create(slot, BY_HAND, read_at=clock.monotonic())
@@ -176,9 +176,9 @@ def test_if_the_newer_claim_moves_before_it_can_be_withdrawn_ours_goes(factory, 
     def appear():
         other = rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1))
         boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}
-        store.faults.append(Fault(verb="delete", meanwhile=lambda: store.change(other, boot)))
+        store.faults.append(Fault(verb="delete", before=lambda: store.change(other, boot)))
 
-    store.faults.append(Fault(verb="list", meanwhile=appear))
+    store.faults.append(Fault(verb="list", before=appear))
     with pytest.raises(SlotTakenError):
         factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert [claim.name for claim in live(store)] == ["by-hand"]
@@ -188,9 +188,9 @@ def test_if_the_newer_claim_moves_before_it_can_be_withdrawn_ours_goes(factory, 
 def test_two_creators_that_see_each_other_leave_exactly_one_claim(factory, clock, store, settings, slot, slot_of):
     # The second creator read the slot with another digest, so its name differs and the server admits both.
     stale = slot_of("w1", uid=slot.uid, status={"lastClaim": {"name": "x", "uid": "old", "phase": "completed"}})
-    first = factory.place(slot, BY_HAND, read_at=clock.monotonic())
-    second = factory.place(stale, BY_HAND, read_at=clock.monotonic())
-    refused = {**factory.settle([second]), **factory.settle([first])}
+    first = factory.create_unverified(slot, BY_HAND, read_at=clock.monotonic())
+    second = factory.create_unverified(stale, BY_HAND, read_at=clock.monotonic())
+    refused = {**factory.verify([second]), **factory.verify([first])}
     assert list(refused) == [second.uid]
     assert [claim.uid for claim in live(store)] == [first.uid]
 
@@ -225,7 +225,7 @@ def test_a_create_that_never_arrived_is_repeated(factory, clock, store, slot):
 def test_a_lost_reply_does_not_make_another_creators_claim_ours(factory, clock, store, slot, claim_of):
     name = claim_name("w1", slot.uid, "")
     store.faults.append(
-        Fault(TransportError("reset"), verb="create", meanwhile=lambda: rival(store, claim_of, slot, name=name))
+        Fault(TransportError("reset"), verb="create", before=lambda: rival(store, claim_of, slot, name=name))
     )
     with pytest.raises(SlotTakenError):
         factory.create(slot, BY_HAND, read_at=clock.monotonic())
@@ -254,18 +254,18 @@ def test_a_refusal_by_admission_is_passed_on_with_its_message(factory, clock, st
 @pytest.mark.requirement("CLAIM-95")
 def test_a_withdrawn_committed_claim_is_marked_with_its_reason(factory, clock, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="ready")
-    assert factory.withdraw(claim, Reason.NODE_DELETED)
+    assert factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
-    assert marked.marked
+    assert marked.deleting
     assert marked.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
 
 
 def test_withdrawing_twice_writes_nothing_more(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="ready")
-    factory.withdraw(claim, Reason.NODE_DELETED)
+    factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
     writes = list(store.writes)
-    assert factory.withdraw(marked, Reason.CANCELLED_BY_DECREASE)
+    assert factory.release(marked, Reason.CANCELLED_BY_DECREASE)
     assert store.writes == writes
 
 
@@ -277,8 +277,8 @@ def drain_of(store):
 def test_the_drain_limit_is_written_with_the_reason(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="ready")
     seen = []
-    store.faults.append(Fault(verb="delete", meanwhile=lambda: seen.extend(store.all(NodeClaim))))
-    assert factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=2))
+    store.faults.append(Fault(verb="delete", before=lambda: seen.extend(store.all(NodeClaim))))
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=2))
     (before,) = seen
     assert before.metadata.annotations[names.ANNOTATION_END_REASON] == "ScheduleEnded"
     assert before.spec.drain_timeout == timedelta(minutes=2)
@@ -305,7 +305,7 @@ def test_of_two_who_end_a_claim_the_more_urgent_counts(factory, store, slot, cla
     if first is not None:
         claim = store.change(claim, {"spec": {"drainTimeout": f"{first}s"}})
     limit = None if then is None else timedelta(seconds=then)
-    assert factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
     assert drain_of(store) == (None if left is None else timedelta(seconds=left))
     (found,) = store.all(NodeClaim)
     told = found.metadata.annotations.get(names.ANNOTATION_END_REASON)
@@ -315,15 +315,15 @@ def test_of_two_who_end_a_claim_the_more_urgent_counts(factory, store, slot, cla
 def test_a_claim_that_ended_and_left_no_machine_on_is_not_written(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="completed", committed=False)
     writes = list(store.writes)
-    assert factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
     assert store.writes == writes
 
 
 def test_a_limit_that_got_shorter_meanwhile_is_not_written_over(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="ready", marked=True)
     urgent = {"spec": {"drainTimeout": "0s"}}
-    store.faults.append(Fault(verb="patch", meanwhile=lambda: store.change(claim, urgent)))
-    assert factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=5))
+    store.faults.append(Fault(verb="patch", before=lambda: store.change(claim, urgent)))
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=5))
     assert drain_of(store) == timedelta()
 
 
@@ -331,13 +331,13 @@ def test_a_drain_that_cannot_be_shortened_is_reported(factory, store, slot, clai
     claim = rival(store, claim_of, slot, phase="ready", marked=True)
     store.faults.append(Fault(TransportError("reset"), verb="patch", times=99))
     with pytest.raises(TransportError):
-        factory.withdraw(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
+        factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
 
 
 def test_a_claim_that_moves_while_it_is_withdrawn_is_read_again(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot, phase="booting")
     store.change(claim, {"status": {"phase": "ready"}})
-    assert factory.withdraw(claim, Reason.NODE_DELETED)
+    assert factory.release(claim, Reason.NODE_DELETED)
     assert not live(store)
 
 
@@ -347,16 +347,16 @@ def test_a_claim_that_moves_while_it_is_withdrawn_is_read_again(factory, store, 
 def test_a_lost_reply_while_withdrawing_is_read_back(factory, store, slot, claim_of, verb, committed, error):
     claim = rival(store, claim_of, slot, phase="ready")
     store.faults.append(Fault(error, verb=verb, committed=committed))
-    assert factory.withdraw(claim, Reason.NODE_DELETED)
+    assert factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
-    assert marked.marked
+    assert marked.deleting
 
 
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_only_pending_leaves_a_claim_alone_whose_boot_began_in_between(factory, store, slot, claim_of, phase):
     claim = rival(store, claim_of, slot)
     store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": phase}})
-    assert not factory.withdraw(claim, Reason.CANCELLED_BY_DECREASE, only_pending=True)
+    assert not factory.release(claim, Reason.CANCELLED_BY_DECREASE, only_pending=True)
     assert len(live(store)) == 1
 
 
@@ -364,7 +364,7 @@ def test_a_claim_that_never_stops_changing_is_reported_as_a_conflict(factory, st
     claim = rival(store, claim_of, slot, phase="ready")
     store.faults.append(Fault(ConflictError("modified", status=409), verb="patch", times=99))
     with pytest.raises(ConflictError):
-        factory.withdraw(claim, Reason.NODE_DELETED)
+        factory.release(claim, Reason.NODE_DELETED)
     assert len(live(store)) == 1
 
 
@@ -372,7 +372,7 @@ def test_a_claim_of_the_same_name_but_another_uid_is_not_withdrawn(factory, stor
     claim = rival(store, claim_of, slot)
     store.erase(claim)
     rival(store, claim_of, slot)
-    assert factory.withdraw(claim, Reason.NODE_DELETED)
+    assert factory.release(claim, Reason.NODE_DELETED)
     assert len(live(store)) == 1
 
 
@@ -384,13 +384,13 @@ def test_the_slot_itself_is_never_written(factory, clock, store, slot):
 def test_claim_that_is_already_deleted_counts_as_released(factory, store, slot, claim_of):
     claim = rival(store, claim_of, slot)
     store.erase(claim)
-    assert factory.withdraw(claim, Reason.NODE_DELETED)
+    assert factory.release(claim, Reason.NODE_DELETED)
 
 
 def test_release_succeeds_when_only_the_reply_to_the_third_delete_is_lost(factory, store, slot, claim_of):
     lost = TransportError("reset")
     store.faults += [Fault(lost, verb="delete", times=2), Fault(lost, verb="delete", committed=True)]
-    assert factory.withdraw(rival(store, claim_of, slot), Reason.NODE_DELETED)
+    assert factory.release(rival(store, claim_of, slot), Reason.NODE_DELETED)
     assert not store.all(NodeClaim)
 
 
@@ -398,12 +398,12 @@ def test_failed_release_is_reported_after_the_other_claims_are_released(factory,
     claims = [rival(store, claim_of, slot, name=name) for name in "ab"]
     store.faults.append(Fault(ForbiddenError("denied", status=403), verb="delete"))
     with pytest.raises(ForbiddenError):
-        factory.withdraw_all(claims, Reason.NODE_DELETED)
+        factory.release_all(claims, Reason.NODE_DELETED)
     assert [claim.name for claim in live(store)] == ["a"]
 
 
 def test_claim_is_kept_when_a_newer_claim_disappears_before_its_deletion(factory, clock, store, slot, claim_of):
     other = rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1))
-    store.faults.append(Fault(verb="delete", meanwhile=lambda: store.erase(other)))
+    store.faults.append(Fault(verb="delete", before=lambda: store.erase(other)))
     ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
     assert live(store) == [ours]

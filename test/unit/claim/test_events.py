@@ -1,12 +1,11 @@
 """Events that report the phase changes and conditions of a claim."""
 
 import pytest
-from virtual.operator import Recorder
+from virtual.operator import FakeEventRecorder
 
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.claim.alarms import raise_alarms
-from homelab_autoscaler.claim.events import publish_move
+from homelab_autoscaler.claim.status import publish_condition_warnings, publish_transition_event
 
 
 @pytest.mark.parametrize(
@@ -25,7 +24,9 @@ def test_phase_change_event_reports_reason_attempt_and_duration(make, clock, pha
         phase, {"readyAt": make.at(10), "finishedAt": make.at(90), "message": "why"}
     )
     spec, events = {"requestedAt": make.now, "deadlineAt": make.now}, []
-    publish_move(Recorder(clock, events), make.claim(phase=phase, reason=reason, attempt=2, spec=spec, **status))
+    publish_transition_event(
+        FakeEventRecorder(clock, events), make.claim(phase=phase, reason=reason, attempt=2, spec=spec, **status)
+    )
     assert [(f"{found.type} {found.reason}", found.message) for found in events] == [
         (event, f"{phase} ({reason}), attempt 2{details}")
     ]
@@ -45,6 +46,6 @@ def test_phase_change_event_reports_reason_attempt_and_duration(make, clock, pha
 def test_warning_is_published_when_a_condition_that_needs_attention_becomes_true(
     make, clock, kind, before, after, warnings
 ):
-    slot, events = make.slot(status={"conditions": [condition(kind, before, "Reason").to_json()]}), []
-    raise_alarms(Recorder(clock, events), slot, [condition(kind, after, "Reason")])
+    slot, events = make.slot(status={"conditions": [new_condition(kind, before, "Reason").to_json()]}), []
+    publish_condition_warnings(FakeEventRecorder(clock, events), slot, [new_condition(kind, after, "Reason")])
     assert [found.reason for found in events if found.type == "Warning"] == warnings

@@ -24,24 +24,24 @@ def test_a_claim_name_repeats_for_the_same_digest_and_changes_with_slot_or_diges
 
 @pytest.mark.requirement("CLAIM-226")
 def test_a_text_that_fits_stays_as_it_is_and_one_letter_more_is_cut():
-    assert names.shortened("worker-01", UID, 63) == "worker-01"
-    assert names.shortened("x" * 63, UID, 63) == "x" * 63
-    assert names.shortened("x" * 64, UID, 63) == "x" * 54 + "-3f0c9a52"
+    assert names.truncate_name("worker-01", UID, 63) == "worker-01"
+    assert names.truncate_name("x" * 63, UID, 63) == "x" * 63
+    assert names.truncate_name("x" * 64, UID, 63) == "x" * 54 + "-3f0c9a52"
 
 
 @pytest.mark.requirement("CLAIM-226")
 def test_a_long_text_is_cut_and_ends_with_eight_hex_digits_of_the_uid():
-    short = names.shortened("x" * 80, UID, 63)
+    short = names.truncate_name("x" * 80, UID, 63)
     assert short == "x" * 54 + "-3f0c9a52"
     assert len(short) == 63
 
 
 def test_the_cut_never_leaves_two_separators_in_a_row():
-    assert names.shortened("a" * 50 + "." * 20, UID, 63) == "a" * 50 + "-3f0c9a52"
+    assert names.truncate_name("a" * 50 + "." * 20, UID, 63) == "a" * 50 + "-3f0c9a52"
 
 
 def test_a_uid_that_is_no_uuid_gives_eight_hex_digits_too():
-    assert len(names.shortened("x" * 80, "zz", 63).rsplit("-", 1)[1]) == 8
+    assert len(names.truncate_name("x" * 80, "zz", 63).rsplit("-", 1)[1]) == 8
 
 
 @pytest.mark.requirement("CLAIM-226")
@@ -56,14 +56,14 @@ def test_a_job_name_always_fits_into_a_label(base, suffix):
     "text", ["", "k3s://worker-01", "homelab://", "homelab://a/b", "homelab://a/b/c/d", "homelab:///b/c"]
 )
 def test_a_text_that_is_no_placeholder_is_none_of_ours(text):
-    assert names.read_placeholder(text) is None
+    assert names.parse_claim_provider_id(text) is None
 
 
 def test_a_placeholder_is_read_back_as_it_was_made(claim_of, slot_of):
     claim = claim_of(slot_of("w1"), uid="u-1")
-    text = names.placeholder_id(claim)
+    text = names.claim_provider_id(claim)
     assert text == "homelab://pool/w1/u-1"
-    assert names.read_placeholder(text) == names.Placeholder("pool", "w1", "u-1")
+    assert names.parse_claim_provider_id(text) == names.ClaimProviderId("pool", "w1", "u-1")
 
 
 def test_job_name_is_shortened_only_above_63_characters():

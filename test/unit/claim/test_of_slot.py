@@ -4,7 +4,7 @@ import pytest
 from memory_store import MemoryStore
 
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.of_slot import claims_of_slots
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.runtime.errors import BadRequestError, ForbiddenError
 from homelab_autoscaler.runtime.testing.clock import FakeClock
 
@@ -49,19 +49,19 @@ def named(found):
 @pytest.mark.requirement("CLAIM-8")
 def test_a_slots_claims_are_selected_by_the_server_and_by_the_field_alone(store):
     reader = Reader(store)
-    assert named(claims_of_slots(reader, "x", {"rack-1"})) == ["a", "c"]
+    assert named(list_claims_for_slots(reader, "x", {"rack-1"})) == ["a", "c"]
     assert reader.handed_out == [2]
 
 
 def test_a_server_that_cannot_select_gives_the_same_answer(store):
     reader = Reader(store, selects=False)
-    assert named(claims_of_slots(reader, "x", {"rack-1"})) == ["a", "c"]
+    assert named(list_claims_for_slots(reader, "x", {"rack-1"})) == ["a", "c"]
     assert reader.handed_out == [3]
 
 
 def test_several_slots_are_answered_as_of_one_moment(store):
     reader = Reader(store)
-    assert named(claims_of_slots(reader, "x", {"rack-1", "rack-2"})) == ["a", "b", "c"]
+    assert named(list_claims_for_slots(reader, "x", {"rack-1", "rack-2"})) == ["a", "b", "c"]
     assert reader.handed_out == [3]
 
 
@@ -71,4 +71,4 @@ def test_a_refused_read_is_not_taken_for_an_old_server(store):
             raise ForbiddenError("no", status=403)
 
     with pytest.raises(ForbiddenError):
-        claims_of_slots(Refusing(store), "x", {"rack-1"})
+        list_claims_for_slots(Refusing(store), "x", {"rack-1"})

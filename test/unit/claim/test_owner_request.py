@@ -3,7 +3,13 @@
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.claim.owner_request import HandledRequest, asked_in_return, last_handled, request_of, waiting
+from homelab_autoscaler.slot.reclaim_request import (
+    HandledReclaimRequest,
+    is_created_in_return_grace,
+    last_handled_request,
+    pending_reclaim_request,
+    read_reclaim_request,
+)
 
 
 def requesting(make, **annotations):
@@ -12,9 +18,12 @@ def requesting(make, **annotations):
 
 
 def test_request_requires_the_literal_true_and_has_a_default_reason(make):
-    assert request_of(None) is request_of(requesting(make, requested="True")) is None
-    plain, manual = request_of(requesting(make)), request_of(requesting(make, reason=" game ", **{"by-hand": "true"}))
-    assert (plain.reason, plain.by_hand, manual.reason, manual.by_hand) == ("no reason given", False, "game", True)
+    assert read_reclaim_request(None) is read_reclaim_request(requesting(make, requested="True")) is None
+    plain, manual = (
+        read_reclaim_request(requesting(make)),
+        read_reclaim_request(requesting(make, reason=" game ", **{"by-hand": "true"})),
+    )
+    assert (plain.reason, plain.manual, manual.reason, manual.manual) == ("no reason given", False, "game", True)
 
 
 @pytest.mark.parametrize(
@@ -29,26 +38,26 @@ def test_request_requires_the_literal_true_and_has_a_default_reason(make):
     ],
 )
 def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, valid):
-    assert request_of(requesting(make, **{"requested-at": text})).dated is valid
+    assert read_reclaim_request(requesting(make, **{"requested-at": text})).has_timestamp is valid
 
 
 @pytest.mark.parametrize(
     ("commands", "handled", "waits"),
     [
-        (["steam"], HandledRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
-        (["steam"], HandledRequest("uid-node", "2026-03-04T08:00:00Z", "r", lent=True), True),
-        (["steam"], HandledRequest("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
-        ([], HandledRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
+        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
+        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r", taken_by_schedule=True), True),
+        (["steam"], HandledReclaimRequest("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
+        ([], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
     ],
 )
 def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, waits):
-    annotations = {names.ANNOTATION_LAST_RECLAIM: handled.text()}
+    annotations = {names.ANNOTATION_LAST_RECLAIM: handled.serialize()}
     slot = make.slot(spec={"killIfCommands": commands}, metadata={"annotations": annotations})
-    assert last_handled(slot) == handled
-    assert (waiting(requesting(make), slot, []) is not None) is waits
+    assert last_handled_request(slot) == handled
+    assert (pending_reclaim_request(requesting(make), slot, []) is not None) is waits
 
 
 def test_claim_follows_a_return_if_it_was_created_by_the_end_of_the_return_period(make):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.now.isoformat()}})
-    assert [asked_in_return(make.claim(created=at), slot) for at in (-1, 0, 1)] == [True, True, False]
-    assert not asked_in_return(make.claim(), make.slot())
+    assert [is_created_in_return_grace(make.claim(created=at), slot) for at in (-1, 0, 1)] == [True, True, False]
+    assert not is_created_in_return_grace(make.claim(), make.slot())

@@ -4,18 +4,18 @@ import pytest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.claim.rehearsal import Rehearsal
+from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
 
 
 def read(make, text):
-    return Rehearsal.read(make.slot(metadata={"annotations": {names.ANNOTATION_REHEARSAL: text}}))
+    return PowerCycleTestAnnotation.read(make.slot(metadata={"annotations": {names.ANNOTATION_REHEARSAL: text}}))
 
 
 @pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, "Manual"), (None, "off")])
 def test_rehearsal_stores_the_previous_state_of_the_machine(make, call, stored):
     text = f'{{"until": "2026-03-04T09:38:15Z", "found": "{stored}", "by": "admin"}}'
-    assert Rehearsal(make.now, call, "admin").text() == text
-    assert read(make, text) == Rehearsal(make.now, call, "admin")
+    assert PowerCycleTestAnnotation(make.now, call, "admin").serialize() == text
+    assert read(make, text) == PowerCycleTestAnnotation(make.now, call, "admin")
 
 
 @pytest.mark.parametrize("text", ["?", "[]", "{}", '{"until": "soon", "found": "off", "by": "admin"}'])
@@ -25,4 +25,4 @@ def test_invalid_rehearsal_annotation_is_ignored(make, text):
 
 @pytest.mark.parametrize(("left", "active"), [(-1, False), (0, False), (1, True), (3660, True), (3661, False)])
 def test_rehearsal_is_active_if_it_ends_within_61_minutes(make, left, active):
-    assert Rehearsal(make.at(left), None, "admin").lasts(make.now) is active
+    assert PowerCycleTestAnnotation(make.at(left), None, "admin").is_active(make.now) is active

@@ -10,11 +10,12 @@ from structlog.testing import CapturingLogger
 from typer.testing import CliRunner
 
 from homelab_api.crd import DEFINITIONS
-from homelab_autoscaler.cli import first_contact, manager, run_manager
-from homelab_autoscaler.cli.cluster import check_cluster
-from homelab_autoscaler.cli.failure import CommandError
+from homelab_autoscaler.cli.commands import manager
+from homelab_autoscaler.cli.connection import check_cluster
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.manager import preflight, run
 from homelab_autoscaler.runtime import ClientConfig
-from homelab_autoscaler.runtime.config import IN_POD
+from homelab_autoscaler.runtime.client.config import IN_POD
 
 
 @pytest.fixture
@@ -82,14 +83,14 @@ def test_in_its_pod_a_manager_waits_for_the_server_and_says_so(server, monkeypat
     def next_step(*_):
         raise CommandError("far enough")
 
-    monkeypatch.setattr(run_manager.ServerClock, "sleep", pause)
-    monkeypatch.setattr(run_manager, "SchemaGuard", next_step)
-    monkeypatch.setattr(run_manager, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
+    monkeypatch.setattr(run.ServerClock, "sleep", pause)
+    monkeypatch.setattr(run, "SchemaGuard", next_step)
+    monkeypatch.setattr(run, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
     # These two would change the test process itself.
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
-    monkeypatch.setattr(run_manager, "stop_on_signals", lambda *_: None)
-    monkeypatch.setattr(first_contact, "log", log := CapturingLogger())
+    monkeypatch.setattr(run, "stop_on_signals", lambda *_: None)
+    monkeypatch.setattr(preflight, "log", log := CapturingLogger())
     ended = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address=", "--grpc-address="])
     assert bool(ended.exit_code) == bool(ends)
     assert ends in f"{ended.output}{ended.exception}"
-    assert [server.config.host in call.kwargs["why"] for call in log.calls] == [True] * 3
+    assert [server.config.host in call.kwargs["error"] for call in log.calls] == [True] * 3

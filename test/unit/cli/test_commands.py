@@ -9,7 +9,7 @@ import pytest
 from typer.testing import CliRunner
 
 import homelab_autoscaler.cli
-from homelab_autoscaler.cli.app import COMMANDS, PLAIN, app
+from homelab_autoscaler.cli.app import COMMANDS, STANDALONE_COMMANDS, app
 
 
 def modules_with_an_app():
@@ -23,12 +23,12 @@ def modules_with_an_app():
 
 @pytest.mark.requirement("CHANGE-11")
 def test_every_module_with_a_command_is_one_of_the_commands():
-    assert sorted(entry.module for entry in COMMANDS.values()) == sorted(modules_with_an_app())
+    assert sorted({entry.module for entry in COMMANDS.values()}) == sorted(modules_with_an_app())
 
 
 def test_the_help_says_of_every_command_what_it_does():
     shown = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "200", "TERMINAL_WIDTH": "200"}).stdout
-    for name in [*COMMANDS, *PLAIN]:
+    for name in [*COMMANDS, *STANDALONE_COMMANDS]:
         (line,) = [line for line in shown.splitlines() if line.strip("│ ").startswith(f"{name} ")]
         assert len(line.strip("│ ").split()) > 3, line
 
@@ -37,7 +37,7 @@ def test_the_help_imports_no_command():
     code = "import sys; from homelab_autoscaler.cli.__main__ import main; main(['--help']); print(*sys.modules)"
     said = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
     assert "homelab_autoscaler.cli.app" in said
-    assert not said & {f"homelab_autoscaler.cli.{entry.module}" for entry in (COMMANDS | PLAIN).values()}
+    assert not said & {f"homelab_autoscaler.cli.{entry.module}" for entry in (COMMANDS | STANDALONE_COMMANDS).values()}
 
 
 def test_a_plain_command_reads_its_own_arguments_there_as_well():

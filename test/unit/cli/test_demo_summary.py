@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from rich.console import Console
 
 from homelab_api.v2alpha1 import Node
-from homelab_simulation.demo.summary import band, commands, manager_writes, spans, timeline
+from homelab_simulation.demo.summary import manager_writes, parse_ledger, phase_spans, timeline, timeline_bar
 
 START = datetime(2026, 1, 1, 12, tzinfo=UTC)
 
@@ -31,21 +31,21 @@ def slot(*rows):
 
 
 def test_spans_reach_from_one_change_to_the_next_and_the_last_to_the_end():
-    parts = spans(slot((0, "off"), (4, "booting"), (10, "ready")), at(20))
+    parts = phase_spans(slot((0, "off"), (4, "booting"), (10, "ready")), at(20))
 
     assert [(part.phase, part.seconds) for part in parts] == [("off", 4), ("booting", 6), ("ready", 10)]
 
 
 def test_a_band_is_to_scale():
-    parts = spans(slot((0, "off"), (5, "ready")), at(10))
+    parts = phase_spans(slot((0, "off"), (5, "ready")), at(10))
 
-    assert band(parts, at(0), at(10), width=10).plain == "·····█████"
+    assert timeline_bar(parts, at(0), at(10), width=10).plain == "·····█████"
 
 
 def test_a_phase_too_short_for_the_scale_is_still_seen():
-    parts = spans(slot((0, "off"), (5, "ready"), (9.95, "draining")), at(10))
+    parts = phase_spans(slot((0, "off"), (5, "ready"), (9.95, "draining")), at(10))
 
-    assert band(parts, at(0), at(10), width=10).plain == "·····████▓"
+    assert timeline_bar(parts, at(0), at(10), width=10).plain == "·····████▓"
 
 
 def test_a_slot_that_never_changed_has_no_spans_and_an_empty_timeline():
@@ -53,7 +53,7 @@ def test_a_slot_that_never_changed_has_no_spans_and_an_empty_timeline():
     with console.capture() as text:
         console.print(timeline([slot()]))
 
-    assert spans(slot(), at(1)) == []
+    assert phase_spans(slot(), at(1)) == []
     assert "rack-1" not in text.get()
 
 
@@ -63,7 +63,7 @@ def test_the_ledger_is_read_from_lines_of_json():
         '"result": "accepted"}\n\n'
     )
 
-    [entry] = commands(text)
+    [entry] = parse_ledger(text)
 
     assert (entry.time, entry.machine, entry.command, entry.sender, entry.result) == (
         at(1),

@@ -6,14 +6,14 @@ from rich.console import Console
 
 from homelab_api import names
 from homelab_api.meta import format_time
-from homelab_autoscaler.cli.explain import explanation
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.schedule.of_slot import Closed
+from homelab_autoscaler.cli.commands.explain import explanation_table
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 
 
 def told(scope, settings):
     screen = io.StringIO()
-    Console(file=screen, width=300).print(explanation(scope, settings))
+    Console(file=screen, width=300).print(explanation_table(scope, settings))
     return [" ".join(line.split()) for line in screen.getvalue().splitlines() if line.startswith("until")]
 
 
@@ -27,37 +27,37 @@ def told(scope, settings):
 )
 def test_a_drain_tells_when_it_ends_and_who_says_so(make, settings, own, expected):
     claim = make.claim(phase="ready", committed=True, marked=True, spec=own)
-    ledger = ShutdownLedger().opened(make.at(-10), timedelta(hours=1), "j", claim.uid).draining(make.at(-10), None)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: ledger.text()}})
-    found = told(make.scope(claim, slot=slot, node=make.node()), settings)
+    ledger = ShutdownRecord().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: ledger.serialize()}})
+    found = told(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert found == [line.format("the drain ends, whatever is left on the node (") for line in expected]
 
 
 def test_before_a_drain_nothing_is_said_of_its_end(make, settings):
     claim = make.claim(phase="ready", committed=True, spec={"drainTimeout": "2m"})
-    assert told(make.scope(claim, node=make.node()), settings) == []
+    assert told(make.snapshot(claim, node=make.node()), settings) == []
 
 
 def test_a_claim_tells_until_when_it_wants_its_machine(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": format_time(make.at(5400))})
-    (line,) = told(make.scope(claim, node=make.node()), settings)
+    (line,) = told(make.snapshot(claim, node=make.node()), settings)
     assert line.endswith("UTC (in 1h30m): its claim ends, and the machine is switched off")
 
 
 def exits(scope, settings, **hours):
     screen = io.StringIO()
-    Console(file=screen, width=300).print(explanation(scope, settings, **hours))
+    Console(file=screen, width=300).print(explanation_table(scope, settings, **hours))
     lines = [" ".join(line.split()) for line in screen.getvalue().splitlines()]
     return [line for line in lines if line.startswith(("hours", "you can"))]
 
 
 def test_outside_its_hours_a_slot_says_until_when_and_how_to_have_it_all_the_same(make, settings):
-    scope, text = make.scope(), 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET'
-    assert exits(scope, settings, hours=text, closed=Closed(text, None)) == [
+    scope, text = make.snapshot(), 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET'
+    assert exits(scope, settings, hours=text, closed=ClosedSchedule(text, None)) == [
         f"hours {text}",
         "you can homelab-autoscaler claim worker-01 --force",
     ]
-    killed = Closed('the kill switch of schedule "office" is on', None, killed=True)
+    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
     assert exits(scope, settings, closed=killed) == ["you can switch the schedule's killSwitch off"]
     assert exits(scope, settings) == ["you can homelab-autoscaler claim worker-01"]
 
@@ -68,11 +68,11 @@ def test_a_rest_is_told_only_of_a_slot_that_rests(make, settings, tries_left):
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
     slot = make.slot(status={"lastClaim": last | {"streakAt": format_time(make.at(-60))}})
     rest = ["until 10:07:15 UTC (in 29m): not offered, its boots failed too often"]
-    assert told(make.scope(slot=slot), settings) == ([] if tries_left else rest)
+    assert told(make.snapshot(slot=slot), settings) == ([] if tries_left else rest)
 
 
 @pytest.mark.requirement("FIELD-12")
 def test_an_instant_of_another_day_has_its_date(make, settings):
     claim = make.claim(phase="ready", committed=True, call="Manual", spec={"expiresAt": "2099-01-01T00:00:00Z"})
-    (line,) = told(make.scope(claim, node=make.node()), settings)
+    (line,) = told(make.snapshot(claim, node=make.node()), settings)
     assert line.startswith("until 2099-01-01 00:00:00 UTC (in ")

@@ -6,10 +6,10 @@ from contextlib import closing, suppress
 from http.client import HTTPConnection
 
 import pytest
-from lab.world import CRDS
+from harness.cluster import CRDS
 
 from homelab_autoscaler.runtime.testing import eventually
-from kube_sandbox.ports import free_port
+from kube_sandbox.net import free_port
 
 # Runs the installed command, then prints the modules that it has loaded.
 COMMAND = [

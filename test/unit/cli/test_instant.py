@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_autoscaler.cli.failure import UsageError
-from homelab_autoscaler.cli.instant import instant_of
+from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.time_flags import parse_future_time
 
 WEEK = timedelta(days=7)
 
@@ -32,7 +32,7 @@ def in_berlin(monkeypatch):
     ],
 )
 def test_a_time_of_day_a_length_of_time_and_a_date(text, now, meant):
-    assert instant_of("--until", text, datetime.fromisoformat(now), WEEK) == datetime.fromisoformat(meant)
+    assert parse_future_time("--until", text, datetime.fromisoformat(now), WEEK) == datetime.fromisoformat(meant)
 
 
 @pytest.mark.parametrize(
@@ -50,4 +50,4 @@ def test_a_time_of_day_a_length_of_time_and_a_date(text, now, meant):
 )
 def test_what_makes_no_sense_is_refused_with_what_does(text, why):
     with pytest.raises(UsageError, match=f"--until: .*{why}"):
-        instant_of("--until", text, datetime(2026, 3, 4, 12, tzinfo=UTC), WEEK)
+        parse_future_time("--until", text, datetime(2026, 3, 4, 12, tzinfo=UTC), WEEK)

@@ -4,9 +4,9 @@ import socket
 
 import pytest
 
-from homelab_autoscaler.cli.failure import CommandError, ExitCode, UsageError
-from homelab_autoscaler.cli.listening import check_free, split_address
-from kube_sandbox.ports import free_port
+from homelab_autoscaler.cli.errors import CommandError, ExitCode, UsageError
+from homelab_autoscaler.cli.ports import check_free, split_address
+from kube_sandbox.net import free_port
 
 
 def test_an_address_that_is_in_use_is_named_with_its_flag():

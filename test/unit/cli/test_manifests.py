@@ -4,11 +4,11 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from homelab_autoscaler.cli.failure import UsageError
-from homelab_autoscaler.cli.manifests import app
+from homelab_autoscaler.cli.commands.manifests import app
+from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.install.agent import agent_objects
-from homelab_autoscaler.install.roles import Place, manager_roles, pool_roles
-from homelab_autoscaler.install.wake import wake_objects
+from homelab_autoscaler.install.roles import InstallNamespaces, manager_roles, pool_roles
+from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 
 def printed(*arguments):
@@ -20,13 +20,16 @@ def printed(*arguments):
 def test_rbac_prints_the_service_account_and_the_roles_of_the_inventory():
     account, *roles = printed("rbac")
     assert account["kind"] == "ServiceAccount"
-    assert roles == [*manager_roles(Place()), *pool_roles(Place())]
+    assert roles == [*manager_roles(InstallNamespaces()), *pool_roles(InstallNamespaces())]
 
 
 def test_rbac_follows_the_namespaces_that_it_is_told():
     account, *roles = printed("rbac", "--namespace=lab", "--own-namespace=elsewhere")
     assert account["metadata"]["namespace"] == "elsewhere"
-    assert roles == [*manager_roles(Place("elsewhere", "lab")), *pool_roles(Place("elsewhere", "lab"))]
+    assert roles == [
+        *manager_roles(InstallNamespaces("elsewhere", "lab")),
+        *pool_roles(InstallNamespaces("elsewhere", "lab")),
+    ]
 
 
 def test_rbac_for_every_namespace_grants_the_pools_rights_in_the_cluster():
@@ -34,18 +37,18 @@ def test_rbac_for_every_namespace_grants_the_pools_rights_in_the_cluster():
 
 
 def test_agent_prints_its_whole_install_for_an_image_and_a_manager_elsewhere():
-    assert printed("agent") == agent_objects(Place())
+    assert printed("agent") == agent_objects(InstallNamespaces())
     arguments = ("--image=registry.lab/autoscaler:1", "--own-namespace=elsewhere", "--older-kernels")
     assert printed("agent", *arguments) == agent_objects(
-        Place("elsewhere"), "registry.lab/autoscaler:1", older_kernels=True
+        InstallNamespaces("elsewhere"), "registry.lab/autoscaler:1", older_kernels=True
     )
 
 
 def test_wake_on_lan_prints_the_policies_and_the_namespaces_that_they_hold():
-    assert printed("wake-on-lan") == wake_objects(Place())
+    assert printed("wake-on-lan") == wake_on_lan_objects(InstallNamespaces())
     arguments = ("--namespace=lab", "--namespace=den", "--own-namespace=elsewhere")
     found = printed("wake-on-lan", *arguments)
-    assert found == wake_objects(Place("elsewhere"), ["lab", "den"])
+    assert found == wake_on_lan_objects(InstallNamespaces("elsewhere"), ["lab", "den"])
     assert [body["metadata"]["name"] for body in found if body["kind"] == "Namespace"] == ["lab", "den"]
 
 

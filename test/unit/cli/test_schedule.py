@@ -10,12 +10,12 @@ import pytest
 from rich.console import Console
 
 from homelab_api.fivespot.v1alpha1 import Schedule
-from homelab_autoscaler.cli.failure import CommandError
-from homelab_autoscaler.cli.schedule_override import extended, skipped
-from homelab_autoscaler.cli.schedule_picture import Picture
-from homelab_autoscaler.cli.when import distance, moment, next_in_words
-from homelab_autoscaler.schedule.grammar import read
-from homelab_autoscaler.schedule.window import Override
+from homelab_autoscaler.cli.commands.schedule import extend_window, skip_window
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
+from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time, format_time_span
+from homelab_autoscaler.schedule.parser import parse_schedule
+from homelab_autoscaler.schedule.window import ScheduleOverride
 
 BERLIN = ZoneInfo("Europe/Berlin")
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "Europe/Berlin"}
@@ -26,7 +26,7 @@ def berlin(text):
 
 
 def calendar(**fields):
-    return read(Schedule.model_validate(OFFICE | fields))
+    return parse_schedule(Schedule.model_validate(OFFICE | fields))
 
 
 def drawn(picture, width=80, encoding="utf-8"):
@@ -41,7 +41,7 @@ def drawn(picture, width=80, encoding="utf-8"):
 
 def test_a_row_is_a_day_and_a_cell_half_an_hour():
     found = calendar(exceptions=[{"from": "2026-12-24", "to": "2026-12-25", "reason": "Christmas"}])
-    assert drawn(Picture(found, berlin("2026-12-23 13:18"), days=4)) == [
+    assert drawn(ScheduleChart(found, berlin("2026-12-23 13:18"), days=4)) == [
         "           0     3     6     9     12    15    18    21    24",
         "Wed 23 Dec ··················██████████████████············",
         "                                     ▲ now 13:18",
@@ -55,13 +55,13 @@ def test_a_row_is_a_day_and_a_cell_half_an_hour():
 
 def test_where_clocks_are_changed_it_is_said_and_skipped_hours_have_no_cells():
     nights = calendar(windows=[{"days": ["sat-sun"], "from": "01:15", "to": "04:00"}])
-    assert drawn(Picture(nights, berlin("2026-03-28 22:40"), days=2))[1:5] == [
+    assert drawn(ScheduleChart(nights, berlin("2026-03-28 22:40"), days=2))[1:5] == [
         "Sat 28 Mar ··▄█████········································",
         "                                                        ▲ now 22:40",
         "Sun 29 Mar ··▄█  ██········································",
         "               ▲ 02:00 becomes 03:00",
     ]
-    assert drawn(Picture(nights, berlin("2026-10-25 22:40"), days=1))[1:4] == [
+    assert drawn(ScheduleChart(nights, berlin("2026-10-25 22:40"), days=1))[1:4] == [
         "Sun 25 Oct ··▄█████········································",
         "                                                        ▲ now 22:40",
         "                 ▲ 03:00 becomes 02:00 again",
@@ -69,20 +69,22 @@ def test_where_clocks_are_changed_it_is_said_and_skipped_hours_have_no_cells():
 
 
 def test_a_mark_at_the_end_of_a_day_stays_inside_the_terminal():
-    lines = drawn(Picture(calendar(), berlin("2026-03-02 23:59"), days=1), width=60)
+    lines = drawn(ScheduleChart(calendar(), berlin("2026-03-02 23:59"), days=1), width=60)
     assert lines[2] == "                                  ▲ now 23:59"
-    assert drawn(Picture(calendar(), berlin("2026-03-02 23:59"), days=1), width=32)[2] == "            now 23:59 ▲"
+    assert (
+        drawn(ScheduleChart(calendar(), berlin("2026-03-02 23:59"), days=1), width=32)[2] == "            now 23:59 ▲"
+    )
 
 
 @pytest.mark.parametrize(("width", "cells"), [(140, 96), (80, 48), (60, 24), (44, 12)])
 def test_cells_are_as_small_as_the_terminal_allows(width, cells):
-    lines = drawn(Picture(calendar(), berlin("2026-03-01 12:00"), days=1), width)
+    lines = drawn(ScheduleChart(calendar(), berlin("2026-03-01 12:00"), days=1), width)
     assert lines[1] == "Sun 01 Mar " + "·" * cells
 
 
 def test_a_terminal_of_ascii_alone_gets_ascii():
     found = calendar(exceptions=[{"from": "2026-03-03"}])
-    assert drawn(Picture(found, berlin("2026-03-02 09:10"), days=2), encoding="ascii") == [
+    assert drawn(ScheduleChart(found, berlin("2026-03-02 09:10"), days=2), encoding="ascii") == [
         "           0     3     6     9     12    15    18    21    24",
         "Mon 02 Mar ..................##################............",
         "                             ^ now 09:10",
@@ -94,16 +96,16 @@ def test_a_terminal_of_ascii_alone_gets_ascii():
 
 def test_an_override_counts_from_now_on():
     now = berlin("2026-03-02 12:00")
-    skip = Override(berlin("2026-03-02 18:00").astimezone(UTC), open=False)
-    longer = Override(berlin("2026-03-02 20:00").astimezone(UTC), open=True)
-    assert drawn(Picture(calendar(), now, 1, skip))[1] == "Mon 02 Mar " + "·" * 18 + "█" * 6 + "x" * 12 + "·" * 12
-    assert drawn(Picture(calendar(), now, 1, longer))[1] == "Mon 02 Mar " + "·" * 18 + "█" * 22 + "·" * 8
+    skip = ScheduleOverride(berlin("2026-03-02 18:00").astimezone(UTC), open=False)
+    longer = ScheduleOverride(berlin("2026-03-02 20:00").astimezone(UTC), open=True)
+    assert drawn(ScheduleChart(calendar(), now, 1, skip))[1] == "Mon 02 Mar " + "·" * 18 + "█" * 6 + "x" * 12 + "·" * 12
+    assert drawn(ScheduleChart(calendar(), now, 1, longer))[1] == "Mon 02 Mar " + "·" * 18 + "█" * 22 + "·" * 8
 
 
 def test_a_long_reason_goes_on_beside_the_days():
     reason = "the \x1b[31mboiler is being replaced" + ", and nobody can work here" * 20
     found = calendar(exceptions=[{"from": "2026-03-02", "reason": reason}])
-    lines = drawn(Picture(found, berlin("2026-03-02 12:00"), 1))
+    lines = drawn(ScheduleChart(found, berlin("2026-03-02 12:00"), 1))
     notes = [line[61:] for line in lines[1:-3]]
     assert notes[:3] == ["the  [31mboiler is", "being replaced, and", "nobody can work"]
     assert notes[-1].endswith("…")
@@ -121,7 +123,7 @@ def test_a_long_reason_goes_on_beside_the_days():
     ],
 )
 def test_a_moment_is_named_as_people_do(instant, said):
-    assert moment(berlin(instant), BERLIN, berlin("2026-12-24 23:30")) == said
+    assert format_local_time(berlin(instant), BERLIN, berlin("2026-12-24 23:30")) == said
 
 
 @pytest.mark.parametrize(
@@ -136,19 +138,22 @@ def test_a_moment_is_named_as_people_do(instant, said):
     ],
 )
 def test_a_distance_has_two_units_at_most(seconds, said):
-    assert distance(timedelta(seconds=seconds)) == said
+    assert format_time_span(timedelta(seconds=seconds)) == said
 
 
 def test_the_next_change_is_told_in_one_sentence():
     now = berlin("2026-03-06 15:50")
-    assert next_in_words(calendar(), now, None, now) == "open, closes today at 18:00, in 2 h 10 min"
+    assert describe_next_change(calendar(), now, None, now) == "open, closes today at 18:00, in 2 h 10 min"
     friday_night = berlin("2026-03-06 18:00")
-    assert next_in_words(calendar(), friday_night, None, friday_night) == "closed, opens Monday at 09:00, in 2 d 15 h"
-    assert next_in_words(calendar(), friday_night, None, None) == (
+    assert (
+        describe_next_change(calendar(), friday_night, None, friday_night)
+        == "closed, opens Monday at 09:00, in 2 d 15 h"
+    )
+    assert describe_next_change(calendar(), friday_night, None, None) == (
         "closed, opens Monday, 9 March 2026 at 09:00, 2 d 15 h later"
     )
     always = calendar(windows=[{"from": "00:00", "to": "24:00"}])
-    assert next_in_words(always, now, None, now) == "open, and nothing changes that within 400 days"
+    assert describe_next_change(always, now, None, now) == "open, and nothing changes that within 400 days"
 
 
 def until(by_hand):
@@ -157,29 +162,29 @@ def until(by_hand):
 
 def test_extending_adds_to_the_end_of_the_open_window_and_again_to_that():
     now, hours = berlin("2026-03-02 12:00"), timedelta(hours=2)
-    once = extended(calendar(), now, None, hours)
+    once = extend_window(calendar(), now, None, hours)
     assert until(once) == "Mon 20:00 on"
-    assert until(extended(calendar(), now, once, hours)) == "Mon 22:00 on"
+    assert until(extend_window(calendar(), now, once, hours)) == "Mon 22:00 on"
 
 
 def test_extending_while_nothing_is_open_opens_a_window_now():
-    assert until(extended(calendar(), berlin("2026-03-01 12:00"), None, timedelta(hours=2))) == "Sun 14:00 on"
+    assert until(extend_window(calendar(), berlin("2026-03-01 12:00"), None, timedelta(hours=2))) == "Sun 14:00 on"
 
 
 def test_skipping_leaves_out_the_rest_of_the_open_window_or_else_the_next_one():
     now = berlin("2026-03-06 12:00")
-    rest = skipped(calendar(), now, None)
+    rest = skip_window(calendar(), now, None)
     assert until(rest) == "Fri 18:00 off"
-    assert until(skipped(calendar(), now, rest)) == "Mon 18:00 off"
-    assert until(skipped(calendar(), berlin("2026-03-07 12:00"), None)) == "Mon 18:00 off"
+    assert until(skip_window(calendar(), now, rest)) == "Mon 18:00 off"
+    assert until(skip_window(calendar(), berlin("2026-03-07 12:00"), None)) == "Mon 18:00 off"
 
 
 def test_what_has_no_end_cannot_be_extended_or_skipped():
     now = berlin("2026-03-02 12:00")
     always, never = calendar(windows=[{"from": "00:00", "to": "24:00"}]), calendar(daysOfWeek=[], hoursOfDay=[])
     with pytest.raises(CommandError, match="does not close within 400 days"):
-        extended(always, now, None, timedelta(hours=1))
+        extend_window(always, now, None, timedelta(hours=1))
     with pytest.raises(CommandError, match=r"set spec\.schedule\.enabled to false"):
-        skipped(always, now, None)
+        skip_window(always, now, None)
     with pytest.raises(CommandError, match="no window opens within 400 days"):
-        skipped(never, now, None)
+        skip_window(never, now, None)

@@ -4,8 +4,8 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from homelab_autoscaler.cli.failure import ExitCode, UsageError
-from homelab_autoscaler.cli.settings_flags import flag_of, read_settings, variable_of, with_settings_flags
+from homelab_autoscaler.cli.errors import ExitCode, UsageError
+from homelab_autoscaler.cli.settings_flags import env_var_name, flag_name, read_settings, with_settings_flags
 from homelab_autoscaler.settings import Settings
 
 
@@ -32,7 +32,7 @@ def test_every_setting_has_a_flag_and_a_variable_in_the_help(app):
     text = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "400", "TERMINAL_WIDTH": "400"}).stdout
 
     missing = [
-        name for name in Settings.model_fields if f"{flag_of(name)} " not in text or variable_of(name) not in text
+        name for name in Settings.model_fields if f"{flag_name(name)} " not in text or env_var_name(name) not in text
     ]
     assert missing == []
 

@@ -9,9 +9,9 @@ from rich.console import Console
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.cli.table import pool_table
-from homelab_autoscaler.facts.snapshot import Snapshot
-from homelab_autoscaler.facts.why import slot_views
+from homelab_autoscaler.cli.output.status_table import pool_table
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 
@@ -88,8 +88,8 @@ def pod(name, *, phase="Running", owner="ReplicaSet"):
 
 def why(**objects):
     group = Group.from_json({"metadata": {"name": "rack", "namespace": "default"}, "spec": {"nodeReadinessTaints": []}})
-    [view] = slot_views(Snapshot(groups=(group,), **objects))
-    return view.why
+    [view] = summarize_slots(PoolSnapshot(groups=(group,), **objects))
+    return view.reason
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_a_row_names_the_claim_that_owns_the_slot_and_no_ended_one():
     old = claim("completed", name="rack-1-old", created=NOW - timedelta(hours=1))
     new = claim("booting", name="rack-1-new")
 
-    [view] = slot_views(Snapshot(slots=(slot("booting"),), claims=(old, new)))
+    [view] = summarize_slots(PoolSnapshot(slots=(slot("booting"),), claims=(old, new)))
 
     assert view.claim == "rack-1-new"
     assert (view.phase, view.power, view.since) == ("booting", "no node", NOW)
@@ -172,27 +172,27 @@ def test_a_row_says_that_its_claim_is_being_withdrawn(marked):
         asked = NodeClaim.from_json(
             {**body, "metadata": {**body["metadata"], "deletionTimestamp": NOW.isoformat(), "finalizers": ["x/y"]}}
         )
-    seen = Snapshot(slots=(slot("draining"),), claims=(asked,), at=NOW)
+    seen = PoolSnapshot(slots=(slot("draining"),), claims=(asked,), at=NOW)
     console = Console(width=200, file=io.StringIO())
     console.print(pool_table(seen))
     assert ("rack-1-0a (withdrawn)" in console.file.getvalue()) is marked
 
 
 def test_ages_are_told_by_the_clock_of_the_server():
-    seen = Snapshot(slots=(slot("off"),), at=NOW + timedelta(minutes=3))
+    seen = PoolSnapshot(slots=(slot("off"),), at=NOW + timedelta(minutes=3))
     console = Console(width=200, file=io.StringIO())
     console.print(pool_table(seen))
     assert " 3m " in console.file.getvalue()
 
 
 def test_a_slot_whose_claims_have_ended_has_none():
-    [view] = slot_views(Snapshot(slots=(slot("off"),), claims=(claim("completed"),)))
+    [view] = summarize_slots(PoolSnapshot(slots=(slot("off"),), claims=(claim("completed"),)))
 
     assert view.claim == ""
 
 
 def test_rows_are_ordered_by_name():
-    views = slot_views(Snapshot(slots=(slot("off", name="rack-2"), slot("off", name="rack-1"))))
+    views = summarize_slots(PoolSnapshot(slots=(slot("off", name="rack-2"), slot("off", name="rack-1"))))
 
     assert [view.slot for view in views] == ["rack-1", "rack-2"]
 

@@ -4,8 +4,8 @@ import pytest
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.cli.still_on import still_on
-from homelab_autoscaler.facts.snapshot import Snapshot
+from homelab_autoscaler.cli.output.status_table import powered_on_machines
+from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})
 KEEPS_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"deleteNodeObjects": False}})
@@ -50,7 +50,9 @@ def shutdown_job(condition):
 
 
 def listed(**objects):
-    found = still_on(Snapshot(**{kind: tuple(every) for kind, every in ({"groups": [GROUP]} | objects).items()}))
+    found = powered_on_machines(
+        PoolSnapshot(**{kind: tuple(every) for kind, every in ({"groups": [GROUP]} | objects).items()})
+    )
     return [(machine.slot, machine.node, machine.power) for machine in found]
 
 

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from homelab_autoscaler.cli.unseen import warning
-from homelab_autoscaler.doctor.unseen import unseen
+from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.runtime import TransportError
+from homelab_autoscaler.views.snapshot import is_unreconciled
 
 SEEN = {"observedGeneration": 1}
 
@@ -29,8 +29,8 @@ def slot(make, name="w1", namespace="lab", status=None):
 
 def test_nothing_is_said_of_a_slot_that_a_manager_has_looked_at(make):
     found = slot(make, status=SEEN)
-    assert not unseen(found)
-    assert warning(Cluster(None), [found], "lab") == ""
+    assert not is_unreconciled(found)
+    assert unreconciled_slots_warning(Cluster(None), [found], "lab") == ""
 
 
 @pytest.mark.requirement("FIELD-125")
@@ -45,6 +45,6 @@ def test_nothing_is_said_of_a_slot_that_a_manager_has_looked_at(make):
 )
 def test_of_one_that_none_has_looked_at_it_is_said_who_serves_what(make, others, said):
     cluster = Cluster(None if others is None else [slot(make, *other) for other in others])
-    text = warning(cluster, [slot(make)], "lab")
+    text = unreconciled_slots_warning(cluster, [slot(make)], "lab")
     assert text.startswith("no manager has ever looked at w1 in namespace lab: nothing will be switched on or off")
     assert said in text

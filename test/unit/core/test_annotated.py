@@ -5,9 +5,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.claim import annotated
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
 from homelab_autoscaler.lifecycle.lock import read_lock
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.slot import annotation_values
 
 NONSENSE = [None, "", " ", "-1", "²", "9" * 5000, "nan", "inf", "1e308", "[]", "true", 1.5, True, [], {}]
 ENDS_OF_TIME = ["9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z", "2026-03-04T09:00:00"]
@@ -28,32 +28,32 @@ LEDGERS = [
 
 @pytest.mark.parametrize("value", [*NONSENSE, *ENDS_OF_TIME], ids=lambda value: repr(value)[:12])
 def test_what_is_none_of_ours_is_nothing(value):
-    assert annotated.instant(value) is None
-    assert annotated.seconds(value) is None
-    assert annotated.count(value) is None
-    assert annotated.duration(value) is None
+    assert annotation_values.read_time(value) is None
+    assert annotation_values.read_seconds(value) is None
+    assert annotation_values.read_count(value) is None
+    assert annotation_values.read_duration(value) is None
 
 
 def test_what_we_wrote_is_read_back():
     at = datetime(2026, 3, 4, 9, tzinfo=UTC)
-    assert annotated.instant(at.isoformat()) == at
-    assert annotated.instant("2026-03-04T10:00:00+01:00") == at
-    assert annotated.seconds("300") == 300
-    assert annotated.duration("12m10s") == timedelta(minutes=12, seconds=10)
-    assert annotated.count("17") == annotated.count(17) == 17
+    assert annotation_values.read_time(at.isoformat()) == at
+    assert annotation_values.read_time("2026-03-04T10:00:00+01:00") == at
+    assert annotation_values.read_seconds("300") == 300
+    assert annotation_values.read_duration("12m10s") == timedelta(minutes=12, seconds=10)
+    assert annotation_values.read_count("17") == annotation_values.read_count(17) == 17
 
 
 @pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", LEDGERS, ids=lambda text: text[:24])
 def test_a_broken_ledger_can_be_computed_with(make, settings, text):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: text}})
-    found = ShutdownLedger.read(slot)
-    assert (found.releases, found.attempts, found.last_attempt_at) == ((), 0, None)
+    found = ShutdownRecord.read(slot)
+    assert (found.start_times, found.attempts, found.last_attempt_at) == ((), 0, None)
     now = make.at(0)
     assert found.flapping_until(now, settings) is None
-    text = found.opened(now, timedelta(hours=1), "j", "").text()
+    text = found.started(now, timedelta(hours=1), "j", "").serialize()
     again = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: text}})
-    assert ShutdownLedger.read(again).releases == (now,)
+    assert ShutdownRecord.read(again).start_times == (now,)
 
 
 @pytest.mark.requirement("FAULT-101")
@@ -68,20 +68,20 @@ def test_a_broken_lock_can_be_computed_with(make, key, text):
         key: text,
     }
     lock = read_lock(make.slot(metadata={"annotations": marks}))
-    assert make.at(300) <= lock.until(make.at(0), 300, 86400) <= make.at(86400)
-    assert lock.generation == ("x", -1)
+    assert make.at(300) <= lock.expires_at(make.at(0), 300, 86400) <= make.at(86400)
+    assert lock.holder == ("x", -1)
 
 
 @pytest.mark.parametrize(
     ("read", "accepted", "rejected"),
     [
-        (annotated.instant, "1970-01-01T00:00:00Z", "1969-12-31T23:59:59Z"),
-        (annotated.instant, "2970-01-01T00:00:00Z", "2970-01-01T00:00:01Z"),
-        (annotated.seconds, "0", "-0.5"),
-        (annotated.seconds, "2592000", "2592001"),
-        (annotated.duration, "720h", "720h1s"),
-        (annotated.count, "999999999", "1000000000"),
-        (annotated.count, 999_999_999, 1_000_000_000),
+        (annotation_values.read_time, "1970-01-01T00:00:00Z", "1969-12-31T23:59:59Z"),
+        (annotation_values.read_time, "2970-01-01T00:00:00Z", "2970-01-01T00:00:01Z"),
+        (annotation_values.read_seconds, "0", "-0.5"),
+        (annotation_values.read_seconds, "2592000", "2592001"),
+        (annotation_values.read_duration, "720h", "720h1s"),
+        (annotation_values.read_count, "999999999", "1000000000"),
+        (annotation_values.read_count, 999_999_999, 1_000_000_000),
     ],
 )
 def test_value_at_the_limit_is_accepted_and_the_next_is_rejected(read, accepted, rejected):
@@ -95,6 +95,6 @@ def test_value_at_the_limit_is_accepted_and_the_next_is_rejected(read, accepted,
     ids=["depth", "length"],
 )
 def test_json_at_the_limit_is_accepted_and_larger_json_is_rejected(text, error):
-    assert annotated.parse_json(text)
+    assert annotation_values.parse_json(text)
     with pytest.raises(ValueError, match=error):
-        annotated.parse_json(f"[{text}]")
+        annotation_values.parse_json(f"[{text}]")

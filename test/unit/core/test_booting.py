@@ -7,7 +7,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_autoscaler.lifecycle.booting import Key, Present, Wanted
+from homelab_autoscaler.lifecycle.startup.in_progress import NamespacedName, StartupRequest, StartupsInProgress
 
 JOB = "worker-02-0a-startup"
 LONG_AGO = -3600
@@ -21,11 +21,11 @@ class Facts:
         self._claims = claims
         self._jobs = jobs
 
-    def on_circuit(self, name):
+    def slots_on_circuit(self, name):
         return [self._slot] if name == self._slot.spec.circuit.name else []
 
-    def in_pool(self, pool):
-        return [self._slot] if pool == Key("lab", self._slot.group) else []
+    def slots_in_pool(self, pool):
+        return [self._slot] if pool == NamespacedName("lab", self._slot.group) else []
 
     def claims_of(self, slot):
         return self._claims
@@ -44,7 +44,9 @@ def other(make):
 
 def wanted(make, **how):
     asks = {"circuit": "", "spacing": None, **how}
-    return Wanted(Key("lab", "worker-01"), "uid-mine", make.at(0), pool=Key("lab", "pool"), **asks)
+    return StartupRequest(
+        NamespacedName("lab", "worker-01"), "uid-mine", make.at(0), pool=NamespacedName("lab", "pool"), **asks
+    )
 
 
 def claim(make, phase="booting", **how):
@@ -56,8 +58,8 @@ def text(make, seconds):
 
 
 def waits(make, settings, facts, **how):
-    wait = Present(facts, make.at(0), settings).obstacle(wanted(make, **how))
-    return None if wait is None else (wait.said.reason, wait.until)
+    wait = StartupsInProgress(facts, make.at(0), settings).check(wanted(make, **how))
+    return None if wait is None else (wait.condition.reason, wait.until)
 
 
 @pytest.mark.parametrize(
@@ -136,14 +138,16 @@ def test_a_request_is_remembered_by_its_slot_when_claim_and_job_are_gone(make, s
 
 
 def test_of_those_who_begin_now_the_next_ones_take_note(make, settings, other):
-    present = Present(Facts(other()), make.at(0), settings)
+    present = StartupsInProgress(Facts(other()), make.at(0), settings)
     first = wanted(make, circuit="garage", spacing=timedelta(seconds=30))
-    second = Wanted(Key("lab", "worker-03"), "uid-3", make.at(1), "garage", Key("lab", "pool"), None)
-    assert present.obstacle(first) is None
-    assert present.obstacle(second) is None
-    present.begins(first)
-    assert present.obstacle(first) is None
-    assert present.obstacle(second).said.reason == "CircuitBusy"
+    second = StartupRequest(
+        NamespacedName("lab", "worker-03"), "uid-3", make.at(1), "garage", NamespacedName("lab", "pool"), None
+    )
+    assert present.check(first) is None
+    assert present.check(second) is None
+    present.add(first)
+    assert present.check(first) is None
+    assert present.check(second).condition.reason == "CircuitBusy"
 
 
 @pytest.mark.parametrize(("age", "counts"), [(1029, True), (1030, False), (1031, False)])
@@ -162,6 +166,10 @@ def test_a_shutdown_job_does_not_count_as_a_boot(make, settings, other):
 
 
 def test_a_circuit_with_more_boots_than_its_limit_is_busy(make, settings, other):
-    present = Present(Facts(other(), [claim(make)]), make.at(0), settings)
-    present.begins(Wanted(Key("lab", "worker-03"), "uid-3", make.at(0), "garage", Key("lab", "pool"), None))
-    assert present.obstacle(wanted(make, circuit="garage")).said.reason == "CircuitBusy"
+    present = StartupsInProgress(Facts(other(), [claim(make)]), make.at(0), settings)
+    present.add(
+        StartupRequest(
+            NamespacedName("lab", "worker-03"), "uid-3", make.at(0), "garage", NamespacedName("lab", "pool"), None
+        )
+    )
+    assert present.check(wanted(make, circuit="garage")).condition.reason == "CircuitBusy"

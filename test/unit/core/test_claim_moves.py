@@ -6,7 +6,7 @@ from itertools import product
 import pytest
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.claim.moves import IllegalMoveError, check_move
+from homelab_autoscaler.claim.transitions import IllegalTransitionError, check_transition
 
 # Each row has the source phases, the target phase and the reasons. No row starts from `failed` or `completed`.
 TRANSITIONS = [
@@ -33,8 +33,8 @@ def test_exactly_the_specified_transitions_are_accepted():
     }
     accepted = set()
     for source, target, reason in product(ClaimPhase, ClaimPhase, Reason):
-        with suppress(IllegalMoveError):
-            check_move("c", source, target, reason)
+        with suppress(IllegalTransitionError):
+            check_transition("c", source, target, reason)
             accepted.add((source.value, target.value, reason.value))
     assert accepted == expected
 
@@ -42,6 +42,6 @@ def test_exactly_the_specified_transitions_are_accepted():
 @pytest.mark.requirement("CLAIM-78", "STATE-60")
 def test_illegal_transition_error_names_claim_phases_and_reason():
     with pytest.raises(
-        IllegalMoveError, match="worker-1 cannot move from ready to failed with reason DeadlineExceeded"
+        IllegalTransitionError, match="worker-1 cannot move from ready to failed with reason DeadlineExceeded"
     ):
-        check_move("worker-1", ClaimPhase.READY, ClaimPhase.FAILED, Reason.DEADLINE_EXCEEDED)
+        check_transition("worker-1", ClaimPhase.READY, ClaimPhase.FAILED, Reason.DEADLINE_EXCEEDED)

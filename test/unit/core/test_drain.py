@@ -7,7 +7,7 @@ import pytest
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Drain
-from homelab_autoscaler.lifecycle.drain import Drainer
+from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
 from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
 from homelab_autoscaler.runtime.testing import FakeClock
@@ -49,7 +49,7 @@ def clock():
 
 
 def drain(cluster, clock, make, *, limit=timedelta(minutes=5), steps=1):
-    drainer, began, progress = Drainer(cluster, clock, 1.0), clock.now(), None
+    drainer, began, progress = PodEvictor(cluster, clock, 1.0), clock.now(), None
     for _ in range(steps):
         progress = drainer.step(make.node(), began, Drain(timeout=limit, force=True))
         if progress.done:
@@ -70,7 +70,7 @@ def test_pods_that_a_budget_keeps_do_not_use_up_the_time_of_the_others(clock, ma
 def test_only_pods_that_do_not_go_are_named_and_in_one_order(clock, make):
     cluster = Cluster(clock, "abcd", refused={"d": BUDGET, "b": InternalServerError("boom", status=500)})
     progress = drain(cluster, clock, make, steps=3)
-    assert progress.waiting == (
+    assert progress.blocking_pods == (
         "ns/b: its eviction failed: boom",
         "ns/d: a disruption budget does not allow its eviction yet",
     )
@@ -78,12 +78,12 @@ def test_only_pods_that_do_not_go_are_named_and_in_one_order(clock, make):
 
 def test_a_pod_that_went_by_itself_is_no_reason_to_wait(clock, make):
     cluster = Cluster(clock, ["a"], refused={"a": NotFoundError("gone", status=404)})
-    assert drain(cluster, clock, make).waiting == ()
+    assert drain(cluster, clock, make).blocking_pods == ()
 
 
 def test_a_server_that_sheds_load_is_not_called_a_budget(clock, make):
     cluster = Cluster(clock, ["a"], refused={"a": TooManyRequestsError("try again later", status=429)})
-    assert drain(cluster, clock, make).waiting == ("ns/a: its eviction failed: try again later",)
+    assert drain(cluster, clock, make).blocking_pods == ("ns/a: its eviction failed: try again later",)
 
 
 FORBIDDEN = ForbiddenError("not for a manager", status=403)
@@ -106,5 +106,5 @@ def test_nothing_is_won_by_asking_often_if_all_that_stay_are_refused_for_good(cl
     for name in leaving:
         metadata = {"name": name, "namespace": "ns", "deletionTimestamp": format_time(clock.now())}
         cluster.pods[name] = Pod.from_json({"metadata": metadata})
-    progress = Drainer(cluster, clock, 1.0).step(make.node(), clock.now(), Drain(timeout=timedelta(minutes=5)))
-    assert progress.barred is barred
+    progress = PodEvictor(cluster, clock, 1.0).step(make.node(), clock.now(), Drain(timeout=timedelta(minutes=5)))
+    assert progress.all_denied is barred

@@ -1,14 +1,18 @@
 import pytest
-from lab.objects import instant
+from harness.builders import timestamp_at
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import MinimalPodSpec
-from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job, shutdown_job_name, startup_job_name
-from homelab_autoscaler.lifecycle.jobs import counts_from, released_by_us, unreleased
-from homelab_autoscaler.lifecycle.power_command import PowerCommand, ask_command, card_command
-from homelab_autoscaler.lifecycle.power_command import command as power_command
-from homelab_autoscaler.power.order import Way
+from homelab_autoscaler.lifecycle.jobs.client import (
+    is_awaiting_unsuspend,
+    job_timeout_start,
+    was_unsuspended_by_operator,
+)
+from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_mac_lookup_command, build_status_command
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command as power_command
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name, startup_job_name
+from homelab_autoscaler.power.request import Action
 
 POD = MinimalPodSpec.model_validate(
     {
@@ -44,7 +48,7 @@ def test_a_container_asks_for_the_memory_that_it_may_use_unless_its_slot_knows_b
         return job["spec"]["template"]["spec"]["containers"][0]["resources"]
 
     driven = make.slot(spec={"power": {"redfish": {"address": "https://bmc.example", "secretName": "bmc"}}})
-    for command, memory in ((PowerCommand(POD), "256Mi"), (ask_command(driven, "ours"), "128Mi")):
+    for command, memory in ((PowerCommand(POD), "256Mi"), (build_status_command(driven, "ours"), "128Mi")):
         assert resources(command) == {"requests": {"cpu": "10m", "memory": memory}, "limits": {"memory": memory}}
     own = {"requests": {"memory": "1Gi"}}
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
@@ -208,14 +212,14 @@ def placed(zone):
     return {"nodeSelector": {"zone": zone}, "tolerations": [{"key": zone, "operator": "Exists"}]}
 
 
-@pytest.mark.parametrize(("way", "order"), [(Way.ON, ("power", "after")), (Way.OFF, ("before", "power"))])
+@pytest.mark.parametrize(("way", "order"), [(Action.ON, ("power", "after")), (Action.OFF, ("before", "power"))])
 def test_driver_and_hook_run_in_order_with_their_own_read_only_volumes(make, way, order):
     slot = with_drivers(make, startup={**BMC, "after": HOOK}, shutdown={**BMC, "before": HOOK})
     job = build_job("j", "startup", slot, None, power_command(slot, way, "manager"), JobOptions(priority_class="high"))
     pod = job["spec"]["template"]["spec"]
     (first,), (second,) = pod["initContainers"], pod["containers"]
     assert (first["name"], second["name"], pod["priorityClassName"]) == (*order, "high")
-    driver, hook = (first, second) if way is Way.ON else (second, first)
+    driver, hook = (first, second) if way is Action.ON else (second, first)
     assert pod["volumes"] == [
         {"name": "power-secrets-0", "configMap": {"name": "c"}},
         {"name": "power-secrets-1", "secret": {"secretName": "bmc", "defaultMode": 0o444}},
@@ -229,16 +233,16 @@ def test_each_driver_job_uses_the_placement_and_devices_of_its_direction(make):
     sequence = [{**SSH, "thenWaitSeconds": 30}, {**BMC, "thenWaitSeconds": 5}]
     slot = with_drivers(make, startup={**WAKE, **placed("a")}, shutdown={"sequence": sequence, **placed("b")})
     for found, zone, steps in (
-        (power_command(slot, Way.ON, "i"), "a", [("wakeOnLan", 0)]),
-        (power_command(slot, Way.OFF, "i"), "b", [("ssh", 30), ("redfish", 5)]),
-        (ask_command(slot, "i"), "b", [("redfish", 0)]),
-        (card_command(slot, "i"), "a", [("wakeOnLan", 0)]),
+        (power_command(slot, Action.ON, "i"), "a", [("wakeOnLan", 0)]),
+        (power_command(slot, Action.OFF, "i"), "b", [("ssh", 30), ("redfish", 5)]),
+        (build_status_command(slot, "i"), "b", [("redfish", 0)]),
+        (build_mac_lookup_command(slot, "i"), "a", [("wakeOnLan", 0)]),
     ):
         assert {"nodeSelector": found.pod.node_selector, "tolerations": found.pod.tolerations} == placed(zone)
-        assert [(step.driver, step.then_wait) for step in found.order.steps] == steps
-    assert ask_command(slot, "i").pod.timeout_seconds == 120
-    assert ask_command(with_drivers(make, startup=WAKE, shutdown=SSH), "i") is None
-    assert card_command(with_drivers(make, **BMC), "i") is None
+        assert [(step.driver, step.then_wait) for step in found.request.steps] == steps
+    assert build_status_command(slot, "i").pod.timeout_seconds == 120
+    assert build_status_command(with_drivers(make, startup=WAKE, shutdown=SSH), "i") is None
+    assert build_mac_lookup_command(with_drivers(make, **BMC), "i") is None
 
 
 def test_digest_changes_with_the_script_the_device_and_the_hook(make):
@@ -247,7 +251,7 @@ def test_digest_changes_with_the_script_the_device_and_the_hook(make):
         make.slot(),
         *(with_drivers(make, startup=on, shutdown=SSH) for on in (BMC, other, {**BMC, "after": HOOK})),
     ]
-    digests = {power_command(slot, Way.ON, "i").digest() for slot in slots}
+    digests = {power_command(slot, Action.ON, "i").digest() for slot in slots}
     assert len(digests | {PowerCommand(POD).digest()}) == 5
 
 
@@ -258,8 +262,8 @@ def test_node_name_of_the_maximum_length_is_excluded_by_name(make):
 
 def stored_job(make, *, suspend=False, token=None, released_at=None, **status):
     body = build(make, make.claim("c"))
-    stamp = {names.ANNOTATION_RELEASED: token, names.ANNOTATION_RELEASED_AT: released_at and instant(released_at)}
-    body["metadata"]["creationTimestamp"] = instant(-100)
+    stamp = {names.ANNOTATION_RELEASED: token, names.ANNOTATION_RELEASED_AT: released_at and timestamp_at(released_at)}
+    body["metadata"]["creationTimestamp"] = timestamp_at(-100)
     body["spec"]["suspend"] = suspend
     body["spec"]["template"]["metadata"]["annotations"] = {key: value for key, value in stamp.items() if value}
     return Job.from_json({**body, "status": status})
@@ -268,8 +272,8 @@ def stored_job(make, *, suspend=False, token=None, released_at=None, **status):
 @pytest.mark.parametrize(
     ("job", "start"),
     [
-        ({"suspend": True, "startTime": instant(-10)}, -100),
-        ({"startTime": instant(-10), "released_at": -20}, -10),
+        ({"suspend": True, "startTime": timestamp_at(-10)}, -100),
+        ({"startTime": timestamp_at(-10), "released_at": -20}, -10),
         ({"released_at": -20}, -20),
         ({"released_at": -500}, -100),
         ({"released_at": 500}, 0),
@@ -277,19 +281,32 @@ def stored_job(make, *, suspend=False, token=None, released_at=None, **status):
     ],
 )
 def test_job_timeout_counts_from_start_then_unsuspend_then_creation(make, job, start):
-    assert counts_from(stored_job(make, **job), make.now) == make.at(start)
+    assert job_timeout_start(stored_job(make, **job), make.now) == make.at(start)
 
 
 @pytest.mark.parametrize(
     "change",
-    [{"suspend": False}, {"token": "t"}, {"startTime": instant(0)}, {"active": 1}, {"succeeded": 1}, {"failed": 1}],
+    [
+        {"suspend": False},
+        {"token": "t"},
+        {"startTime": timestamp_at(0)},
+        {"active": 1},
+        {"succeeded": 1},
+        {"failed": 1},
+    ],
 )
 def test_job_never_ran_only_if_it_is_suspended_without_any_sign_of_a_start(make, change):
-    assert unreleased(stored_job(make, suspend=True))
-    assert not unreleased(stored_job(make, **{"suspend": True, **change}))
+    assert is_awaiting_unsuspend(stored_job(make, suspend=True))
+    assert not is_awaiting_unsuspend(stored_job(make, **{"suspend": True, **change}))
 
 
 def test_job_was_unsuspended_by_the_operator_only_with_a_token_for_its_claim(make):
     tokens = ["lease/1/uid-c", "lease/1/uid-other", "1/uid-c", "a/lease/1/uid-c", None]
-    assert [released_by_us(stored_job(make, token=token)) for token in tokens] == [True, False, False, False, False]
-    assert released_by_us(make.job()), "earlier versions wrote no token"
+    assert [was_unsuspended_by_operator(stored_job(make, token=token)) for token in tokens] == [
+        True,
+        False,
+        False,
+        False,
+        False,
+    ]
+    assert was_unsuspended_by_operator(make.job()), "earlier versions wrote no token"

@@ -7,9 +7,9 @@ import pytest
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.claim.slot_lock import read_lock
-from homelab_autoscaler.lifecycle.lock import LockKind, LockRefusedError, Locks
+from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, SlotLocks
 from homelab_autoscaler.runtime import ConflictError, PatchTestError
+from homelab_autoscaler.slot.lock import read_lock
 
 OURS = "uid-of-our-lease"
 WINDOW = 300
@@ -85,21 +85,21 @@ def marks(make, taken=0.0, owner="firmware-flow/0", timeout="300", kind="scale-d
 def world(make, annotations, lease=None):
     clock = Clock(make.now)
     slots = Slots(make, annotations)
-    return slots, Locks(slots, clock, lease or Lease(), WINDOW, DAY), clock
+    return slots, SlotLocks(slots, clock, lease or Lease(), WINDOW, DAY), clock
 
 
 def held_for(make, annotations, lease=None):
     """Seconds until the lock is ours to take, first sight included; 0 for at once."""
     slots, locks, clock = world(make, annotations, lease)
-    locks.notice(slots.slot())
-    refused = locks.binding(slots.slot())
+    locks.record_first_seen(slots.slot())
+    refused = locks.conflict(slots.slot())
     if refused is None:
         return 0
     seconds = (refused.until - clock.now()).total_seconds()
     clock.run(seconds - 1)
-    assert locks.binding(slots.slot()) is not None
+    assert locks.conflict(slots.slot()) is not None
     clock.run(1)
-    assert locks.binding(slots.slot()) is None
+    assert locks.conflict(slots.slot()) is None
     return seconds
 
 
@@ -202,16 +202,16 @@ def test_a_lock_that_cannot_be_read_holds_one_window_from_its_first_sight(make, 
 @pytest.mark.parametrize("broken", UNREADABLE.values(), ids=UNREADABLE)
 def test_a_restart_does_not_extend_a_lock_that_cannot_be_read(make, broken):
     slots, locks, clock = world(make, marks(make, **broken))
-    locks.notice(slots.slot())
+    locks.record_first_seen(slots.slot())
     assert slots.writes == 1
     for minute in range(1, 5):
         clock.run(60)
-        again = Locks(slots, clock, Lease(transitions=5 + minute), WINDOW, DAY)
-        again.notice(slots.slot())
-        refused = again.binding(slots.slot())
+        again = SlotLocks(slots, clock, Lease(transitions=5 + minute), WINDOW, DAY)
+        again.record_first_seen(slots.slot())
+        refused = again.conflict(slots.slot())
         assert (refused.until - clock.now()).total_seconds() == WINDOW - 60 * minute
     clock.run(60)
-    assert again.binding(slots.slot()) is None
+    assert again.conflict(slots.slot()) is None
     assert slots.writes == 1, "one write per lock"
 
 
@@ -223,14 +223,14 @@ def test_a_lock_that_says_no_owner_but_for_how_long_is_given_that_time(make):
 def test_nonsense_that_is_written_anew_every_minute_is_waited_out_once(make):
     slots, locks, clock = world(make, marks(make, timeout="5m", taken="now"))
     for minute in range(5):
-        locks.notice(slots.slot())
-        assert locks.binding(slots.slot()) is not None
+        locks.record_first_seen(slots.slot())
+        assert locks.conflict(slots.slot()) is not None
         slots.marks |= marks(make, timeout="5m", taken=f"now, the {minute + 2}nd time")
         clock.run(60)
     taken = locks.acquire(slots.slot(), LockKind.SCALE_UP)
     assert locks.holds(taken, LockKind.SCALE_UP)
     slots.marks |= marks(make, timeout="5m", taken="now, again")
-    assert locks.binding(slots.slot()) is None, "its author was waited out"
+    assert locks.conflict(slots.slot()) is None, "its author was waited out"
     locks.acquire(slots.slot(), LockKind.SCALE_UP)
     assert locks.release(slots.slot()).metadata.annotations == {}
 
@@ -238,32 +238,32 @@ def test_nonsense_that_is_written_anew_every_minute_is_waited_out_once(make):
 def test_a_lock_that_is_renewed_by_a_clock_that_is_ahead_is_held_while_it_is_renewed(make):
     slots, locks, clock = world(make, marks(make, 3600))
     for minute in range(20):
-        locks.notice(slots.slot())
-        assert locks.binding(slots.slot()) is not None
+        locks.record_first_seen(slots.slot())
+        assert locks.conflict(slots.slot()) is not None
         clock.run(60)
         slots.marks |= marks(make, 3600 + 60 * minute)
-    locks.notice(slots.slot())
+    locks.record_first_seen(slots.slot())
     clock.run(WINDOW)
-    locks.notice(slots.slot())
-    assert locks.binding(slots.slot()) is None
+    locks.record_first_seen(slots.slot())
+    assert locks.conflict(slots.slot()) is None
 
 
 def test_the_sight_of_a_lock_that_is_gone_says_nothing_of_the_next_one(make):
     slots, locks, clock = world(make, marks(make, timeout="5m"))
-    locks.notice(slots.slot())
+    locks.record_first_seen(slots.slot())
     slots.marks = {mark: value for mark, value in slots.marks.items() if mark == names.ANNOTATION_LOCK_SEEN}
     clock.run(DAY)
-    assert locks.notice(slots.slot()).metadata.annotations == {}
+    assert locks.record_first_seen(slots.slot()).metadata.annotations == {}
     slots.marks = marks(make, timeout="5m")
-    locks.notice(slots.slot())
-    assert (locks.binding(slots.slot()).until - clock.now()).total_seconds() == WINDOW
+    locks.record_first_seen(slots.slot())
+    assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
 
 
 @pytest.mark.parametrize("sight", ["", "soon", "2999-01-01T00:00:00Z", "x y", "2031-01-01T00:00:00Z 00000000"])
 def test_a_first_sight_that_somebody_wrote_is_kept_anew(make, sight):
     slots, locks, clock = world(make, marks(make, timeout="5m", **{names.ANNOTATION_LOCK_SEEN: sight}))
-    locks.notice(slots.slot())
-    assert (locks.binding(slots.slot()).until - clock.now()).total_seconds() == WINDOW
+    locks.record_first_seen(slots.slot())
+    assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
     assert slots.writes == 1
 
 
@@ -272,13 +272,13 @@ def test_a_first_sight_that_somebody_wrote_is_kept_anew(make, sight):
 )
 def test_nothing_is_written_for_a_lock_that_is_clear_or_ours_or_not_there(make, annotations):
     slots, locks, _ = world(make, marks(make, **annotations) if annotations else {})
-    locks.notice(slots.slot())
+    locks.record_first_seen(slots.slot())
     assert slots.writes == 0
 
 
 def test_a_refusal_says_whose_lock_it_is_until_when_and_what_cannot_be_read(make):
     slots, locks, _ = world(make, marks(make, timeout="5m"))
-    with pytest.raises(LockRefusedError) as caught:
+    with pytest.raises(LockHeldError) as caught:
         locks.acquire(slots.slot(), LockKind.SCALE_UP)
     text = str(caught.value)
     assert "scale-down by firmware-flow/0" in text
@@ -290,7 +290,7 @@ def test_a_refusal_says_whose_lock_it_is_until_when_and_what_cannot_be_read(make
 @pytest.mark.parametrize("value", ["x" * 5000, "a\x1b[31mred", "two\nlines"])
 def test_a_refusal_quotes_others_in_one_short_line(make, value):
     slots, locks, _ = world(make, marks(make, owner=value, timeout=value, kind=value))
-    text = str(locks.binding(slots.slot()))
+    text = str(locks.conflict(slots.slot()))
     assert text.isprintable()
     assert len(text) < 600
 
@@ -316,21 +316,21 @@ class TestTheFormat:
     def test_is_taken_over_by_the_next_leader_of_the_same_lease_at_once(self, make):
         slots, locks, clock = world(make, {})
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
-        following = Locks(slots, clock, Lease(transitions=6, identity="you"), WINDOW, DAY)
+        following = SlotLocks(slots, clock, Lease(transitions=6, identity="you"), WINDOW, DAY)
         following.renew(slots.slot(), LockKind.SCALE_DOWN)
-        assert read_lock(slots.slot()).generation == ("you", 6)
+        assert read_lock(slots.slot()).holder == ("you", 6)
         assert following.holds(slots.slot(), LockKind.SCALE_DOWN)
 
     def test_is_waited_out_by_a_leader_of_a_lease_that_was_made_anew(self, make):
         slots, locks, clock = world(make, {})
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
-        following = Locks(slots, clock, Lease("uid-of-the-new-one", 6, "you"), WINDOW, DAY)
-        assert (following.binding(slots.slot()).until - clock.now()).total_seconds() == WINDOW
+        following = SlotLocks(slots, clock, Lease("uid-of-the-new-one", 6, "you"), WINDOW, DAY)
+        assert (following.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
 
     def test_stays_ours_when_our_own_lease_is_made_anew_under_us(self, make):
         slots, locks, clock = world(make, {})
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
-        again = Locks(slots, clock, Lease("uid-of-the-new-one"), WINDOW, DAY)
+        again = SlotLocks(slots, clock, Lease("uid-of-the-new-one"), WINDOW, DAY)
         clock.run(200)
         again.renew(slots.slot(), LockKind.SCALE_DOWN)
         assert slots.marks[names.ANNOTATION_LOCK_LEASE] == "uid-of-the-new-one/me/5"
@@ -352,7 +352,7 @@ class TestAnUnlock:
 
     def test_of_a_lock_that_no_operation_stands_behind_needs_no_owner(self, make):
         slots, locks, clock = world(make, marks(make, owner=None))
-        locks.notice(slots.slot())
+        locks.record_first_seen(slots.slot())
         assert not locks.clear_stale(slots.slot())
         clock.run(WINDOW)
         assert locks.clear_stale(slots.slot())
@@ -369,13 +369,13 @@ class TestAnUnlock:
 
 @pytest.mark.parametrize(("ahead", "unclear"), [(-10, False), (2, False), (3, True)])
 def test_lock_timestamp_is_trusted_up_to_two_seconds_in_the_future(make, ahead, unclear):
-    assert read_lock(make.slot(metadata={"annotations": marks(make, ahead)})).unclear(make.now) is unclear
+    assert read_lock(make.slot(metadata={"annotations": marks(make, ahead)})).needs_first_seen(make.now) is unclear
 
 
 def test_lock_description_truncates_a_long_owner(make):
     lock = read_lock(make.slot(metadata={"annotations": marks(make, owner="x" * 80)}))
-    assert lock.described() == "scale-down by " + "x" * 80
-    assert "x" * 81 not in read_lock(make.slot(metadata={"annotations": marks(make, owner="x" * 81)})).described()
+    assert lock.describe() == "scale-down by " + "x" * 80
+    assert "x" * 81 not in read_lock(make.slot(metadata={"annotations": marks(make, owner="x" * 81)})).describe()
 
 
 @pytest.mark.parametrize("extend", ["renew", "acquire"])
@@ -408,5 +408,5 @@ def test_lock_of_another_operation_or_owner_is_not_held_or_renewed(make, lock):
 @pytest.mark.parametrize(("owner", "unlocked"), [("me/5", True), ("other/0", False)])
 def test_result_of_an_operation_is_recorded_regardless_of_the_lock_owner(make, owner, unlocked):
     slots, locks, _ = world(make, marks(make, owner=owner))
-    locks.finish(slots.slot(), {"result": "done"})
+    locks.release_and_annotate(slots.slot(), {"result": "done"})
     assert slots.marks == {**({} if unlocked else marks(make, owner=owner)), "result": "done"}

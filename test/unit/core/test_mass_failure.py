@@ -1,6 +1,11 @@
 import pytest
 
-from homelab_autoscaler.lifecycle.pool import held_until, last_gone, stragglers, suspicion
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
+    delayed_until,
+    detect_mass_failure,
+    detect_partial_recovery,
+    last_machine_gone_at,
+)
 from homelab_autoscaler.settings import Settings
 
 SETTINGS = Settings()
@@ -24,34 +29,34 @@ def pool(make, off_at, on=0, marked=0):
 
 @pytest.mark.requirement("CLAIM-219")
 def test_three_of_five_machines_going_off_within_two_minutes_make_the_pool_suspect(make):
-    found = suspicion(pool(make, [0, 60, 120], on=2), SETTINGS)
+    found = detect_mass_failure(pool(make, [0, 60, 120], on=2), SETTINGS)
     assert found is not None
-    assert (found.silent, found.ready, found.since) == (3, 5, make.at(120))
+    assert (found.lost_count, found.ready_count, found.since) == (3, 5, make.at(120))
     assert found.until == make.at(120 + 730)
 
 
 @pytest.mark.requirement("CLAIM-219")
 def test_half_of_the_pool_is_not_more_than_half(make):
-    assert suspicion(pool(make, [0, 0, 0], on=3), SETTINGS) is None
+    assert detect_mass_failure(pool(make, [0, 0, 0], on=3), SETTINGS) is None
 
 
 def test_two_machines_are_never_a_mass_failure(make):
-    assert suspicion(pool(make, [0, 0]), SETTINGS) is None
+    assert detect_mass_failure(pool(make, [0, 0]), SETTINGS) is None
 
 
 def test_machines_that_go_off_one_after_another_are_no_mass_failure(make):
-    assert suspicion(pool(make, [0, 121, 242], on=1), SETTINGS) is None
+    assert detect_mass_failure(pool(make, [0, 121, 242], on=1), SETTINGS) is None
 
 
 def test_marked_claims_do_not_count(make):
-    assert suspicion(pool(make, [0, 0], on=0, marked=5), SETTINGS) is None
+    assert detect_mass_failure(pool(make, [0, 0], on=0, marked=5), SETTINGS) is None
 
 
 def test_held_up_operations_go_one_by_one_after_the_wait(make):
-    found = suspicion(pool(make, [0, 0, 0]), SETTINGS)
-    assert held_until(found, 0, make.at(729), SETTINGS) == make.at(730)
-    assert held_until(found, 0, make.at(730), SETTINGS) is None
-    assert held_until(found, 2, make.at(745), SETTINGS) == make.at(750)
+    found = detect_mass_failure(pool(make, [0, 0, 0]), SETTINGS)
+    assert delayed_until(found, 0, make.at(729), SETTINGS) == make.at(730)
+    assert delayed_until(found, 0, make.at(730), SETTINGS) is None
+    assert delayed_until(found, 2, make.at(745), SETTINGS) == make.at(750)
 
 
 def back(make, *times):
@@ -71,31 +76,33 @@ def back(make, *times):
 @pytest.mark.requirement("CLAIM-221")
 def test_who_is_silent_when_half_are_back_has_its_grace_from_then_on(make):
     claims = pool(make, [0, 0]) + back(make, 400, 300, 500)
-    assert suspicion(claims, SETTINGS) is None
-    found = stragglers(claims, SETTINGS)
+    assert detect_mass_failure(claims, SETTINGS) is None
+    found = detect_partial_recovery(claims, SETTINGS)
     assert found is not None
-    assert (found.silent, found.since, found.until) == (2, make.at(0), make.at(500))
+    assert (found.lost_count, found.since, found.until) == (2, make.at(0), make.at(500))
 
 
 def test_machines_that_come_and_go_put_a_grace_off_no_longer_than_if_none_had_come(make):
-    found = stragglers(pool(make, [0]) + back(make, 5000, 6000), SETTINGS)
+    found = detect_partial_recovery(pool(make, [0]) + back(make, 5000, 6000), SETTINGS)
     assert found is not None
     assert found.until == make.at(730)
 
 
 def test_machines_that_were_back_before_have_nothing_to_do_with_who_is_silent_now(make):
-    assert stragglers(pool(make, [500]) + back(make, 400, 450), SETTINGS) is None
-    assert stragglers(pool(make, [0], on=3) + back(make, 100), SETTINGS) is None
-    assert stragglers(back(make, 100, 100, 100), SETTINGS) is None
+    assert detect_partial_recovery(pool(make, [500]) + back(make, 400, 450), SETTINGS) is None
+    assert detect_partial_recovery(pool(make, [0], on=3) + back(make, 100), SETTINGS) is None
+    assert detect_partial_recovery(back(make, 100, 100, 100), SETTINGS) is None
 
 
 def test_a_claim_goes_no_sooner_than_its_pace_after_the_one_before_it(make):
     gone = [make.claim("gone", phase="failed", reason="MachineGone", finished_at=make.at(100).isoformat())]
-    assert last_gone(gone) == make.at(100)
-    assert held_until(None, 0, make.at(105), SETTINGS, last=make.at(100)) == make.at(110)
-    assert held_until(None, 1, make.at(105), SETTINGS, last=make.at(100)) == make.at(120)
-    assert held_until(None, 0, make.at(110), SETTINGS, last=make.at(100)) is None
-    assert held_until(None, 0, make.at(105), SETTINGS, last=make.at(5000)) is None, "by a clock that was wrong"
+    assert last_machine_gone_at(gone) == make.at(100)
+    assert delayed_until(None, 0, make.at(105), SETTINGS, previous_at=make.at(100)) == make.at(110)
+    assert delayed_until(None, 1, make.at(105), SETTINGS, previous_at=make.at(100)) == make.at(120)
+    assert delayed_until(None, 0, make.at(110), SETTINGS, previous_at=make.at(100)) is None
+    assert delayed_until(None, 0, make.at(105), SETTINGS, previous_at=make.at(5000)) is None, (
+        "by a clock that was wrong"
+    )
 
 
 @pytest.mark.parametrize(
@@ -109,7 +116,7 @@ def test_a_claim_goes_no_sooner_than_its_pace_after_the_one_before_it(make):
     ],
 )
 def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_at, on, since):
-    found = suspicion(pool(make, off_at, on), SETTINGS)
+    found = detect_mass_failure(pool(make, off_at, on), SETTINGS)
     assert (found and (found.since, found.until)) == (None if since is None else (make.at(since), make.at(since + 730)))
 
 
@@ -125,10 +132,10 @@ def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_
     ],
 )
 def test_grace_period_starts_when_the_silent_machines_become_a_minority(make, off_at, back_at, expected):
-    found = stragglers(pool(make, off_at) + back(make, *back_at), SETTINGS)
+    found = detect_partial_recovery(pool(make, off_at) + back(make, *back_at), SETTINGS)
     assert (found and (found.since, found.until)) == (expected and tuple(map(make.at, expected)))
 
 
 @pytest.mark.parametrize(("now", "until"), [(100, 110), (111, None)])
 def test_pace_applies_from_the_second_in_which_the_previous_claim_ended(make, now, until):
-    assert held_until(None, 0, make.at(now), SETTINGS, last=make.at(100)) == (until and make.at(until))
+    assert delayed_until(None, 0, make.at(now), SETTINGS, previous_at=make.at(100)) == (until and make.at(until))

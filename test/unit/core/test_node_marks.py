@@ -1,20 +1,20 @@
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.claim.names import placeholder_id
-from homelab_autoscaler.lifecycle.node_marks import (
-    closed,
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.lifecycle.node.patches import (
+    cleanup_patch,
     drain_patch,
-    drain_patches,
-    freed_patch,
+    drain_patch_with_fallbacks,
+    has_drain_changes,
     identity_patch,
-    marked_by_drain,
+    is_unschedulable,
     ready_patch,
     reclaim_patch,
-    reopened,
     returning_patch,
     scale_down_patch,
     undrain_patch,
+    was_uncordoned_during_drain,
 )
 
 READY_LABELS = {names.LABEL_GROUP: "pool", names.LABEL_NODE: "worker-01", names.LABEL_NAMESPACE: "lab"}
@@ -112,7 +112,7 @@ def test_the_autoscaler_leaves_alone_what_a_person_or_a_schedule_wants(make, cal
     ],
 )
 def test_only_our_own_word_to_the_autoscaler_is_taken_back(make, found, wanted, written):
-    patch = scale_down_patch(make.node(annotations=found), wanted=wanted)
+    patch = scale_down_patch(make.node(annotations=found), disable=wanted)
     assert patch == ({"metadata": {"annotations": written}} if written else {})
 
 
@@ -144,7 +144,7 @@ def test_a_slot_that_takes_the_cloud_controllers_taint_away_has_its_node_named_i
     waits = {"key": names.TAINT_UNINITIALIZED, "effect": "NoSchedule"}
     slot, claim = make.slot(spec={"taintsToRemove": [waits]}), make.claim()
     patch = ready_patch(make.node(labels=READY_LABELS, taints=[waits]), slot, make.group(), claim)
-    assert patch == {"spec": {"taints": [], "providerID": placeholder_id(claim)}}
+    assert patch == {"spec": {"taints": [], "providerID": claim_provider_id(claim)}}
 
 
 def test_a_draining_taint_with_a_time_ahead_of_now_is_written_anew(make):
@@ -177,16 +177,16 @@ EVICTING = {"key": names.TAINT_RECLAIMED, "effect": "NoExecute"}
 )
 def test_drain_state_is_read_from_cordon_annotation_and_taint(make, cordoned, by, taints, expected):
     node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: by} if by else {})
-    assert (closed(node), reopened(node), marked_by_drain(node)) == expected
+    assert (is_unschedulable(node), was_uncordoned_during_drain(node), has_drain_changes(node)) == expected
 
 
 def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
     cordon = {"metadata": {"annotations": {CORDONED_BY: "drain"}}, "spec": {"unschedulable": True}}
     taint = {"spec": {"taints": [DRAINING]}}
     both = {**cordon, "spec": {"unschedulable": True, "taints": [DRAINING]}}
-    assert drain_patches(make.node(), make.at(0.5)) == [both, cordon, taint]
-    assert drain_patches(make.node(cordoned=True), make.now) == [taint]
-    assert drain_patches(make.node(taints=[DRAINING]), make.now) == [cordon]
+    assert drain_patch_with_fallbacks(make.node(), make.at(0.5)) == [both, cordon, taint]
+    assert drain_patch_with_fallbacks(make.node(cordoned=True), make.now) == [taint]
+    assert drain_patch_with_fallbacks(make.node(taints=[DRAINING]), make.now) == [cordon]
 
 
 @pytest.mark.parametrize(
@@ -211,11 +211,11 @@ def test_returned_node_first_stops_evicting_and_is_then_uncordoned(make):
     assert returning_patch(node) == returning
     assert returning_patch(make.node(taints=[FOREIGN, EVICTING, RETURNING])) == returning
     assert returning_patch(make.node(taints=[FOREIGN, RETURNING])) == {}
-    assert freed_patch(node) == {
+    assert cleanup_patch(node) == {
         "metadata": {"annotations": {CORDONED_BY: None}},
         "spec": {"unschedulable": None, "taints": [FOREIGN]},
     }
-    assert freed_patch(make.node(taints=[FOREIGN])) == {}
+    assert cleanup_patch(make.node(taints=[FOREIGN])) == {}
 
 
 def test_configured_taint_replaces_one_with_another_value(make):

@@ -4,8 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from homelab_autoscaler.controllers.operation import RETRY_FIRST, OperationReconciler
-from homelab_autoscaler.lifecycle.lock import Lock, LockKind, LockRefusedError
+from homelab_autoscaler.controllers.job_monitor import MIN_RETRY_DELAY, JobMonitorReconciler
+from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, SlotLock
 from homelab_autoscaler.runtime import ConflictError, Request
 from homelab_autoscaler.runtime.testing.clock import FakeClock
 
@@ -45,24 +45,24 @@ def asked():
 
 @pytest.fixture
 def operations(monitor, clock, asked):
-    made = OperationReconciler(monitor, clock, POLL)
+    made = JobMonitorReconciler(monitor, clock, POLL)
     made.attach(asked.append)
     return made
 
 
 def woken(operations, *requests):
-    return operations.followed(lambda requests: requests)(requests)
+    return operations.only_tracked(lambda requests: requests)(requests)
 
 
 def test_events_wake_only_slots_that_a_pass_named(operations, asked):
     assert woken(operations, SLOT, OTHER) == []
-    operations.ensure(*SLOT)
+    operations.track(*SLOT)
     assert asked == [SLOT]
     assert woken(operations, SLOT, OTHER) == [SLOT]
 
 
 def test_a_slot_is_followed_until_its_operation_needs_no_more(operations, monitor, clock):
-    operations.ensure(*SLOT)
+    operations.track(*SLOT)
     monitor.answer = clock.now() + timedelta(seconds=5)
     assert operations.reconcile(SLOT).requeue_after == 5.0
     assert woken(operations, SLOT) == [SLOT]
@@ -75,12 +75,12 @@ def test_the_poll_is_the_longest_wait_and_a_past_instant_is_no_busy_loop(operati
     monitor.answer = clock.now() + timedelta(hours=1)
     assert operations.reconcile(SLOT).requeue_after == POLL
     monitor.answer = clock.now() - timedelta(hours=1)
-    assert operations.reconcile(SLOT).requeue_after == RETRY_FIRST
+    assert operations.reconcile(SLOT).requeue_after == MIN_RETRY_DELAY
 
 
 def test_a_refused_lock_is_waited_for(operations, monitor, clock):
     seven = clock.now() + timedelta(seconds=7)
-    monitor.answer = LockRefusedError("rack-1", Lock(LockKind.SCALE_UP, "another/3", clock.now(), timeout=7.0), seven)
+    monitor.answer = LockHeldError("rack-1", SlotLock(LockKind.SCALE_UP, "another/3", clock.now(), timeout=7.0), seven)
     assert operations.reconcile(SLOT).requeue_after == 7.0
     assert woken(operations, SLOT) == [SLOT]
 
@@ -95,7 +95,7 @@ def test_a_failed_step_leaves_the_slot_followed(operations, monitor):
 def test_a_slot_named_again_while_its_last_step_runs_gets_another_pass_that_follows_it(
     operations, monitor, clock, asked
 ):
-    monitor.meanwhile = lambda: operations.ensure(*SLOT)
+    monitor.meanwhile = lambda: operations.track(*SLOT)
     operations.reconcile(SLOT)
     assert asked == [SLOT]
     monitor.meanwhile = None
@@ -105,6 +105,6 @@ def test_a_slot_named_again_while_its_last_step_runs_gets_another_pass_that_foll
 
 
 def test_before_it_is_attached_it_remembers_what_it_is_told(monitor, clock):
-    operations = OperationReconciler(monitor, clock, POLL)
-    operations.ensure(*SLOT)
+    operations = JobMonitorReconciler(monitor, clock, POLL)
+    operations.track(*SLOT)
     assert woken(operations, SLOT) == [SLOT]

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import owed
+from homelab_autoscaler.lifecycle import pending_shutdown
 
 DEBT = {"claim": "uid-c", "since": "2026-03-04T09:38:00Z"}
 
@@ -28,26 +28,32 @@ def written(annotations):
     ],
 )
 def test_startup_job_that_never_ran_cancels_only_the_open_debt_of_its_claim(make, debt, expected):
-    assert written(owed.nothing_asked(slot_with(make, debt), "uid-c")) == expected
+    assert written(pending_shutdown.cancelled_annotation(slot_with(make, debt), "uid-c")) == expected
 
 
 @pytest.mark.parametrize(("debt", "expected"), [(None, {**DEBT, "since": "2026-03-04T09:38:15Z"}), (DEBT, {})])
 def test_debt_is_written_once_for_a_claim(make, debt, expected):
-    assert written(owed.commitment(slot_with(make, debt), "uid-c", make.now)) == expected
+    assert written(pending_shutdown.pending_annotation(slot_with(make, debt), "uid-c", make.now)) == expected
 
 
 def test_successful_shutdown_is_added_to_the_existing_debt(make):
-    assert written(owed.payment(slot_with(make, DEBT), make.now)) == {**DEBT, "paidAt": "2026-03-04T09:38:15Z"}
+    assert written(pending_shutdown.completed_annotation(slot_with(make, DEBT), make.now)) == {
+        **DEBT,
+        "paidAt": "2026-03-04T09:38:15Z",
+    }
 
 
 @pytest.mark.parametrize(("debt", "created", "settles"), [(DEBT, 0, True), (DEBT, -60, False), (None, 0, False)])
 def test_only_a_shutdown_after_the_boot_settles_the_debt(make, debt, created, settles):
-    assert owed.settled_by(slot_with(make, debt), make.job("shutdown", "Complete", created=created)) is settles
+    assert (
+        pending_shutdown.is_completed_by(slot_with(make, debt), make.job("shutdown", "Complete", created=created))
+        is settles
+    )
 
 
 @pytest.mark.parametrize(("debt", "expected"), [(DEBT, {names.ANNOTATION_POWER_DEBT: None}), (None, {})])
 def test_debt_annotation_is_removed_only_if_present(make, debt, expected):
-    assert owed.remitted(slot_with(make, debt)) == expected
+    assert pending_shutdown.removed_annotation(slot_with(make, debt)) == expected
 
 
 @pytest.mark.parametrize(
@@ -60,4 +66,4 @@ def test_debt_annotation_is_removed_only_if_present(make, debt, expected):
 )
 def test_finalizer_is_added_once_and_never_to_a_slot_in_deletion(make, metadata, expected):
     slot = make.slot(metadata=metadata)
-    assert (owed.with_finalizer(slot), owed.without_finalizer(slot)) == (expected, ["other"])
+    assert (pending_shutdown.with_finalizer(slot), pending_shutdown.without_finalizer(slot)) == (expected, ["other"])

@@ -6,9 +6,14 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
-from homelab_autoscaler.lifecycle.driver_end import DriverEnd, driver_end
-from homelab_autoscaler.lifecycle.job_pods import JobPods, Ran
-from homelab_autoscaler.lifecycle.pod_trouble import of_events, of_status
+from homelab_autoscaler.lifecycle.jobs.pods import (
+    DriverExit,
+    JobPodInspector,
+    RunStatus,
+    problem_from_events,
+    problem_from_status,
+    read_driver_exit,
+)
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.settings import Settings
 
@@ -34,10 +39,10 @@ def pod(main, *first, **metadata):
 
 def failure(*sights):
     answers = iter(sights)
-    pods = JobPods(SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[next(answers)])), Settings())
+    pods = JobPodInspector(SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[next(answers)])), Settings())
     for _ in sights:
-        pods.look(JOB)
-    return pods.failure(JOB, "", Ran.MAYBE).removeprefix("Job j: ")
+        pods.observe(JOB)
+    return pods.failure_message(JOB, "", RunStatus.MAY_HAVE_RUN).removeprefix("Job j: ")
 
 
 def test_the_end_that_a_kubelet_makes_up_is_not_the_word_of_a_driver():
@@ -83,7 +88,7 @@ def test_arguments_that_a_runtime_quotes_are_not_passed_on(message, kept):
 )
 def test_a_warning_that_is_harmless_or_over_is_no_cause(events, cause):
     said = [{"metadata": {"name": "e"}, "reason": reason, "type": kind} for reason, kind in events.items()]
-    assert of_events([CoreEvent.from_json(body) for body in said]) == cause
+    assert problem_from_events([CoreEvent.from_json(body) for body in said]) == cause
 
 
 UNSCHEDULABLE = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/3 nodes"}
@@ -109,7 +114,7 @@ def waiting(reason, message=None):
     ids=range(9),
 )
 def test_pod_status_is_summarized_in_one_short_line(status, cause):
-    assert of_status(Pod.from_json({"metadata": {"name": "p"}, "status": status})) == cause
+    assert problem_from_status(Pod.from_json({"metadata": {"name": "p"}, "status": status})) == cause
 
 
 @pytest.mark.parametrize("field", ["lastTimestamp", "eventTime"])
@@ -119,20 +124,20 @@ def test_newest_warning_is_the_cause(field):
         {"metadata": {"name": "e"}, "reason": reason, "type": kind, field: f"2026-03-04T09:00:0{second}Z"}
         for reason, kind, second in events
     ]
-    assert of_events([CoreEvent.from_json(body) for body in bodies]) == "New"
+    assert problem_from_events([CoreEvent.from_json(body) for body in bodies]) == "New"
 
 
 @pytest.mark.parametrize(
     ("container", "result"),
     [
-        (ended("power", 11, "wrong\x1b password"), DriverEnd(11, "wrong password")),
-        (ended("power", 0, "x" * 500), DriverEnd(0, "x" * 400)),
-        (ended("power", 137, "not located", "ContainerStatusUnknown"), DriverEnd(137, "")),
+        (ended("power", 11, "wrong\x1b password"), DriverExit(11, "wrong password")),
+        (ended("power", 0, "x" * 500), DriverExit(0, "x" * 400)),
+        (ended("power", 137, "not located", "ContainerStatusUnknown"), DriverExit(137, "")),
         (made_up("power"), None),
         (waiting("ContainerCreating"), None),
         (ended("other", 1), None),
     ],
 )
 def test_driver_result_is_read_from_its_terminated_container(container, result):
-    assert driver_end(JOB, pod(container)) == result
-    assert driver_end(Job.from_json({"metadata": {"name": "script"}}), pod(container)) is None
+    assert read_driver_exit(JOB, pod(container)) == result
+    assert read_driver_exit(Job.from_json({"metadata": {"name": "script"}}), pod(container)) is None

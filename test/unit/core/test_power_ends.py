@@ -4,11 +4,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_autoscaler.lifecycle import words
-from homelab_autoscaler.lifecycle.driver_end import DriverEnd
-from homelab_autoscaler.lifecycle.ledger import ShutdownLedger
-from homelab_autoscaler.power.driver import Exit
-from homelab_autoscaler.power.order import Step, Way
+from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.request import Action, DriverStep
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 
@@ -16,38 +16,38 @@ NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 @pytest.mark.parametrize(
     ("code", "idle", "nobody"),
     [
-        (Exit.DONE, False, False),
-        (Exit.SETTING, True, False),
-        (Exit.CREDENTIALS, True, False),
-        (Exit.CONNECTION, True, False),
-        (Exit.REFUSED, True, False),
-        (Exit.UNPROVEN, False, False),
-        (Exit.NOBODY, True, True),
+        (ExitCode.DONE, False, False),
+        (ExitCode.SETTING, True, False),
+        (ExitCode.CREDENTIALS, True, False),
+        (ExitCode.CONNECTION, True, False),
+        (ExitCode.REJECTED, True, False),
+        (ExitCode.UNCONFIRMED, False, False),
+        (ExitCode.UNREACHABLE, True, True),
         (137, False, False),
     ],
 )
 def test_which_ends_say_that_nothing_was_sent(code, idle, nobody):
-    end = DriverEnd(int(code), "")
-    assert (end.idle, end.nobody) == (idle, nobody)
+    end = DriverExit(int(code), "")
+    assert (end.sent_nothing, end.unreachable) == (idle, nobody)
 
 
 def test_only_an_end_that_was_shown_tells_of_power():
-    assert DriverEnd(0, "on: redfish: went on, as its device says").shown is Way.ON
-    assert DriverEnd(0, "done: wakeOnLan: was told to go on").shown is None
-    assert DriverEnd(14, "on: something").shown is None
+    assert DriverExit(0, "on: redfish: went on, as its device says").reported_power is Action.ON
+    assert DriverExit(0, "done: wakeOnLan: was told to go on").reported_power is None
+    assert DriverExit(14, "on: something").reported_power is None
 
 
 def test_a_shutdown_that_found_nobody_is_no_release_and_its_words_are_kept_until_the_next_asker():
-    opened = ShutdownLedger().opened(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
-    ended = opened.ended(NOW, idle=True, nobody=True, said="nobody there: ssh")
-    assert ended.releases == ()
-    kept = ShutdownLedger.parse(ended.text())
+    opened = ShutdownRecord().started(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
+    ended = opened.ended(NOW, never_ran=True, unreachable=True, last_error="nobody there: ssh")
+    assert ended.start_times == ()
+    kept = ShutdownRecord.parse(ended.serialize())
     assert kept == ended
-    assert "found nobody (nobody there: ssh)" in words.unproven(kept)
-    again = kept.opened(NOW, timedelta(hours=1), "m-shutdown-2", "claim")
-    assert (again.nobody, again.said) == (True, "nobody there: ssh")
-    other = kept.opened(NOW, timedelta(hours=1), "m-shutdown-2", "another")
-    assert (other.nobody, other.said, len(other.releases)) == (False, "", 1)
+    assert "found nobody (nobody there: ssh)" in wording.describe_unconfirmed_shutdown(kept)
+    again = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "claim")
+    assert (again.unreachable, again.last_error) == (True, "nobody there: ssh")
+    other = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "another")
+    assert (other.unreachable, other.last_error, len(other.start_times)) == (False, "", 1)
 
 
 @pytest.mark.parametrize(
@@ -59,4 +59,4 @@ def test_a_shutdown_that_found_nobody_is_no_release_and_its_words_are_kept_until
     ],
 )
 def test_a_device_is_known_by_its_address(settings, address):
-    assert Step("any", settings).address == address
+    assert DriverStep("any", settings).address == address

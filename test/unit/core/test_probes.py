@@ -3,20 +3,20 @@
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.probes import Probed, mismatch, slot_of_probe
+from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord, power_mismatch_condition, slot_of_probe
 
 
 @pytest.mark.parametrize(("against", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
 def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, against, status):
-    record = Probed(asked="1", at=make.now, job="uid", answer="off", against=against)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: record.text()}})
-    assert Probed.read(slot) == record
-    assert getattr(mismatch(slot), "status", None) == status
+    record = ProbeRecord(request="1", started_at=make.now, job_uid="uid", answer="off", contradictions=against)
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: record.serialize()}})
+    assert ProbeRecord.read(slot) == record
+    assert getattr(power_mismatch_condition(slot), "status", None) == status
 
 
 @pytest.mark.parametrize("text", ["{}", "{", "[]", '{"against": "x"}'])
 def test_empty_or_malformed_record_reads_as_no_probe(make, text):
-    assert Probed.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: text}})) == Probed(
+    assert ProbeRecord.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: text}})) == ProbeRecord(
         "", None, "", "", 0
     )
 

@@ -2,222 +2,239 @@ import json
 from dataclasses import replace
 
 import pytest
-from lab.objects import instant
+from harness.builders import timestamp_at
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.lifecycle.job_failure import last_failure
-from homelab_autoscaler.lifecycle.monitor import needed
-from homelab_autoscaler.lifecycle.pulse import Pulse
-from homelab_autoscaler.lifecycle.release import still_asked
-from homelab_autoscaler.lifecycle.scopes import node_of_machine
-from homelab_autoscaler.lifecycle.slot_jobs import recorded_names
-from homelab_autoscaler.lifecycle.which_machine import Which
-from homelab_autoscaler.phase import MachineState, Operation, fires, may_release, row, state
+from homelab_autoscaler.lifecycle.conditions import last_job_failure
+from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
+from homelab_autoscaler.lifecycle.jobs.unsuspend import rejection_reason
+from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
+from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
+from homelab_autoscaler.phase import MachineState, Operation, can_finalize_claim, matching_rule, next_event, state
 
 
 def test_a_booting_claim_whose_startup_job_waits_for_its_release_still_asks_for_the_boot(make):
     job = make.job("startup", suspended=True)
-    scope = make.scope(make.claim(phase="booting", committed=True), jobs=[job])
-    assert fires(scope.law_input()) is None
-    assert fires(scope.law_input(releasing=job.uid)) is Operation.START_NODE
-    assert still_asked(scope, Operation.START_NODE, "uid-worker-01-7f4b9c00", job.uid) == ""
+    scope = make.snapshot(make.claim(phase="booting", committed=True), jobs=[job])
+    assert next_event(scope.decision_input()) is None
+    assert next_event(scope.decision_input(unsuspending=job.uid)) is Operation.START_NODE
+    assert rejection_reason(scope, Operation.START_NODE, "uid-worker-01-7f4b9c00", job.uid) == ""
 
 
 @pytest.mark.requirement("CLAIM-143")
 @pytest.mark.parametrize(
     ("scope_of", "why"),
     [
-        (lambda m, c, j: m.scope(c, jobs=[j], reclaim=m.reclaim()), "owner's hands"),
-        (lambda m, c, j: m.scope(c, m.claim("newer", created=0), jobs=[j]), "another claim"),
-        (lambda m, c, j: m.scope(m.claim(phase="booting", committed=True, marked=True), jobs=[j]), "does not ask"),
-        (lambda m, c, j: m.scope(c, jobs=[j], node=m.node()), "does not ask"),
-        (lambda m, c, j: m.scope(c, jobs=[j, m.job("shutdown", name="other")]), "does not ask"),
+        (lambda m, c, j: m.snapshot(c, jobs=[j], reclaim=m.reclaim()), "owner's hands"),
+        (lambda m, c, j: m.snapshot(c, m.claim("newer", created=0), jobs=[j]), "another claim"),
+        (lambda m, c, j: m.snapshot(m.claim(phase="booting", committed=True, marked=True), jobs=[j]), "does not ask"),
+        (lambda m, c, j: m.snapshot(c, jobs=[j], node=m.node()), "does not ask"),
+        (lambda m, c, j: m.snapshot(c, jobs=[j, m.job("shutdown", name="other")]), "does not ask"),
         (lambda m, c, j: None, "slot is gone"),
     ],
 )
 def test_the_second_read_withdraws_a_boot_whose_reason_is_gone(make, scope_of, why):
     job, claim = make.job("startup", suspended=True), make.claim(phase="booting", committed=True)
-    assert why in still_asked(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job.uid)
+    assert why in rejection_reason(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job.uid)
 
 
 @pytest.mark.requirement("CLAIM-146", "STATE-34")
 def test_a_claim_whose_machine_was_asked_to_start_gets_no_second_power_on(make):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
-    why = still_asked(make.scope(claim, jobs=[job]), Operation.START_NODE, claim.uid, job.uid)
+    why = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job.uid)
     assert why == "the machine was asked to start already: one power-on per claim"
 
 
 def test_the_second_read_withdraws_a_shutdown_when_a_claim_wants_the_machine(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
-    scope = make.scope(make.claim(phase="pending"), node=make.node(), jobs=[job])
-    assert still_asked(scope, Operation.SHUTDOWN_NODE, "", job.uid)
+    scope = make.snapshot(make.claim(phase="pending"), node=make.node(), jobs=[job])
+    assert rejection_reason(scope, Operation.SHUTDOWN_NODE, "", job.uid)
 
 
 @pytest.mark.requirement("CLAIM-147")
 def test_the_second_read_withdraws_a_shutdown_of_a_machine_that_was_given_back_a_moment_ago(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
-    early = make.scope(node=make.node(), jobs=[job], slot=slot, at=599)
-    assert "gave the machine back" in still_asked(early, Operation.SHUTDOWN_NODE, "", job.uid)
+    early = make.snapshot(node=make.node(), jobs=[job], slot=slot, at=599)
+    assert "gave the machine back" in rejection_reason(early, Operation.SHUTDOWN_NODE, "", job.uid)
     assert (
-        still_asked(make.scope(node=make.node(), jobs=[job], slot=slot, at=600), Operation.SHUTDOWN_NODE, "", job.uid)
+        rejection_reason(
+            make.snapshot(node=make.node(), jobs=[job], slot=slot, at=600), Operation.SHUTDOWN_NODE, "", job.uid
+        )
         == ""
     )
     claim = make.claim(phase="ready", committed=True, marked=True)
-    withdrawn = make.scope(claim, node=make.node(), jobs=[job], slot=slot)
-    assert still_asked(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job.uid) == "", "somebody wishes it"
+    withdrawn = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
+    assert rejection_reason(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job.uid) == "", "somebody wishes it"
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2026-03-04T09:48:15"])
 def test_a_promise_that_cannot_be_read_keeps_nothing_on(make, text):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: text}})
-    assert make.scope(node=make.node(), slot=slot).returned_until is None
+    assert make.snapshot(node=make.node(), slot=slot).return_grace_until is None
 
 
 @pytest.mark.requirement("CLAIM-56")
 def test_a_machine_that_is_still_on_after_its_shutdown_job_is_given_time_to_go(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
     jobs = [make.job("shutdown", "Complete", ended=0)]
-    early = make.scope(claim, node=make.node(), jobs=jobs, at=119)
-    late = make.scope(claim, node=make.node(), jobs=jobs, at=120)
-    assert (state(early.law_input()), fires(early.law_input())) == (MachineState.SHUTTINGDOWN, None)
-    assert (state(late.law_input()), fires(late.law_input())) == (MachineState.READY, Operation.SHUTDOWN_NODE)
+    early = make.snapshot(claim, node=make.node(), jobs=jobs, at=119)
+    late = make.snapshot(claim, node=make.node(), jobs=jobs, at=120)
+    assert (state(early.decision_input()), next_event(early.decision_input())) == (MachineState.SHUTTINGDOWN, None)
+    assert (state(late.decision_input()), next_event(late.decision_input())) == (
+        MachineState.READY,
+        Operation.SHUTDOWN_NODE,
+    )
 
 
 @pytest.mark.parametrize("end", ["Complete", "Failed"])
 def test_a_shutdown_is_not_repeated_at_once_because_its_machine_only_seems_off(make, end):
     claim = make.claim(phase="ready", committed=True, marked=True)
-    for node, pulse in ((make.node("False"), Pulse.ALIVE), (None, Pulse.MISSING)):
+    for node, pulse in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
         jobs = [make.job("shutdown", end, ended=0)]
-        scope = make.scope(claim, node=node, jobs=jobs, pulse=pulse, at=1)
-        assert fires(scope.law_input()) is None
-    failed = make.scope(claim, jobs=[make.job("shutdown", "Failed", ended=0)], pulse=Pulse.MISSING, at=120)
-    assert fires(failed.law_input()) is Operation.SHUTDOWN_NODE
+        scope = make.snapshot(claim, node=node, jobs=jobs, pulse=pulse, at=1)
+        assert next_event(scope.decision_input()) is None
+    failed = make.snapshot(claim, jobs=[make.job("shutdown", "Failed", ended=0)], pulse=Heartbeat.NOT_FOUND, at=120)
+    assert next_event(failed.decision_input()) is Operation.SHUTDOWN_NODE
 
 
 def test_a_machine_that_is_off_boots_for_a_new_claim_without_a_settle_window(make):
     jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
-    assert fires(make.scope(make.claim(phase="pending"), jobs=jobs, at=1).law_input()) is Operation.START_NODE
+    assert (
+        next_event(make.snapshot(make.claim(phase="pending"), jobs=jobs, at=1).decision_input()) is Operation.START_NODE
+    )
 
 
 def test_a_machine_that_seems_off_with_a_living_kubelet_is_shut_down(make):
-    scope = make.scope(node=make.node("False"), pulse=Pulse.ALIVE)
-    assert fires(scope.law_input()) is Operation.SHUTDOWN_NODE
+    scope = make.snapshot(node=make.node("False"), pulse=Heartbeat.ALIVE)
+    assert next_event(scope.decision_input()) is Operation.SHUTDOWN_NODE
 
 
 @pytest.mark.requirement("CLAIM-57")
 def test_a_committed_boot_that_never_joined_is_reversed_by_a_shutdown_job(make):
     claim = make.claim(phase="booting", committed=True, marked=True)
-    scope = make.scope(claim, pulse=Pulse.MISSING)
+    scope = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
     assert scope.power is PowerState.OFF
-    assert fires(scope.law_input()) is Operation.SHUTDOWN_NODE
-    assert not may_release(scope.law_input())
+    assert next_event(scope.decision_input()) is Operation.SHUTDOWN_NODE
+    assert not can_finalize_claim(scope.decision_input())
 
 
 @pytest.mark.requirement("CLAIM-181")
 def test_after_its_shutdown_job_a_machine_without_a_node_is_confirmed_off(make):
     claim = make.claim(phase="booting", committed=True, marked=True)
-    scope = make.scope(claim, jobs=[make.job("shutdown", "Complete")], pulse=Pulse.MISSING)
-    assert may_release(scope.law_input())
+    scope = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], pulse=Heartbeat.NOT_FOUND)
+    assert can_finalize_claim(scope.decision_input())
 
 
 @pytest.mark.requirement("CLAIM-181", "FIELD-104")
 def test_a_ready_machine_whose_node_object_was_deleted_is_not_off(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
-    scope = make.scope(claim, pulse=Pulse.MISSING)
-    assert fires(scope.law_input()) is Operation.SHUTDOWN_NODE
-    assert not may_release(scope.law_input())
+    scope = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
+    assert next_event(scope.decision_input()) is Operation.SHUTDOWN_NODE
+    assert not can_finalize_claim(scope.decision_input())
 
 
 @pytest.mark.requirement("CLAIM-179", "STATE-65")
 def test_off_is_not_confirmed_before_the_kubelet_was_silent_long_enough(make):
     claim = make.claim(phase="ready", committed=True, marked=True)
     jobs = [make.job("shutdown", "Complete")]
-    assert not may_release(make.scope(claim, node=make.node("False"), jobs=jobs, pulse=Pulse.UNKNOWN).law_input())
-    assert may_release(make.scope(claim, node=make.node("False"), jobs=jobs, pulse=Pulse.SILENT).law_input())
+    assert not can_finalize_claim(
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.UNKNOWN).decision_input()
+    )
+    assert can_finalize_claim(
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.STOPPED).decision_input()
+    )
 
 
 @pytest.mark.requirement("CLAIM-27", "STATE-146")
 def test_while_two_claims_are_live_nothing_fires_and_no_monitor_is_needed(make):
-    scope = make.scope(make.claim(phase="booting"), make.claim("newer", created=0), node=make.node())
-    assert fires(scope.law_input()) is None
-    assert not needed(scope)
+    scope = make.snapshot(make.claim(phase="booting"), make.claim("newer", created=0), node=make.node())
+    assert next_event(scope.decision_input()) is None
+    assert not needs_monitor(scope)
 
 
 @pytest.mark.requirement("CLAIM-39")
 def test_a_held_slot_fires_nothing_whatever_it_carries(make):
     for claim in (make.claim(phase="pending"), make.claim(phase="ready", marked=True, committed=True)):
-        scope = make.scope(claim, node=make.node(), reclaim=make.reclaim())
-        assert row(scope.law_input()).number == 0
-        assert fires(scope.law_input()) is None
-        assert not needed(scope)
+        scope = make.snapshot(claim, node=make.node(), reclaim=make.reclaim())
+        assert matching_rule(scope.decision_input()).number == 0
+        assert next_event(scope.decision_input()) is None
+        assert not needs_monitor(scope)
 
 
 @pytest.mark.requirement("CLAIM-216")
 def test_the_node_that_a_claim_was_committed_to_outlives_a_rename_of_the_slot(make):
     claim = make.claim(phase="ready", committed=True, nodeName="node-old")
-    assert make.scope(claim).node_name == "node-old"
-    assert make.scope(make.claim(phase="pending")).node_name == "node-worker-01"
+    assert make.snapshot(claim).node_name == "node-old"
+    assert make.snapshot(make.claim(phase="pending")).node_name == "node-worker-01"
 
 
 @pytest.mark.parametrize(
     ("phase", "pulse", "due", "silent"),
     [
-        ("ready", Pulse.UNKNOWN, True, None),
-        ("ready", Pulse.MISSING, True, None),
-        ("ready", Pulse.ALIVE, True, False),
-        ("ready", Pulse.SILENT, False, True),
-        ("failed", Pulse.UNKNOWN, True, None),
-        (None, Pulse.SILENT, False, True),
+        ("ready", Heartbeat.UNKNOWN, True, None),
+        ("ready", Heartbeat.NOT_FOUND, True, None),
+        ("ready", Heartbeat.ALIVE, True, False),
+        ("ready", Heartbeat.STOPPED, False, True),
+        ("failed", Heartbeat.UNKNOWN, True, None),
+        (None, Heartbeat.STOPPED, False, True),
     ],
 )
 @pytest.mark.parametrize("ready", ["False", "Unknown"])
 def test_a_drain_is_due_and_a_machine_wanted_unless_its_kubelet_is_silent(make, phase, pulse, due, silent, ready):
     claims = [make.claim(phase=phase, committed=True)] if phase else []
-    scope = make.scope(*claims, node=make.node(ready), pulse=pulse)
-    assert (scope.drain_due, scope.fell_silent) == (due, silent)
+    scope = make.snapshot(*claims, node=make.node(ready), pulse=pulse)
+    assert (scope.needs_drain, scope.heartbeat_lost) == (due, silent)
 
 
 def test_without_a_node_there_is_nothing_to_drain_and_nobody_who_speaks(make):
-    scope = make.scope(make.claim(phase="ready", committed=True), pulse=Pulse.MISSING)
-    assert (scope.drain_due, scope.fell_silent, scope.kubelet_speaks) == (False, True, False)
+    scope = make.snapshot(make.claim(phase="ready", committed=True), pulse=Heartbeat.NOT_FOUND)
+    assert (scope.needs_drain, scope.heartbeat_lost, scope.is_kubelet_running) == (False, True, False)
 
 
-@pytest.mark.parametrize(("pulse", "fired"), [(Pulse.UNKNOWN, None), (Pulse.ALIVE, Operation.SHUTDOWN_NODE)])
+@pytest.mark.parametrize(("pulse", "fired"), [(Heartbeat.UNKNOWN, None), (Heartbeat.ALIVE, Operation.SHUTDOWN_NODE)])
 def test_one_not_ready_of_a_machine_that_nobody_claims_switches_nothing_off_before_its_lease_tells(make, pulse, fired):
-    assert fires(make.scope(node=make.node("False"), pulse=pulse).law_input()) is fired
+    assert next_event(make.snapshot(node=make.node("False"), pulse=pulse).decision_input()) is fired
 
 
 def test_a_claim_waits_for_a_machine_that_says_not_ready_moments_after_it_was_told_to_stop(make):
     jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
     claim = make.claim(phase="pending")
-    assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=119).law_input()) is None
-    assert fires(make.scope(claim, node=make.node("False"), jobs=jobs, at=120).law_input()) is Operation.START_NODE
-    assert fires(make.scope(claim, node=make.node("Unknown"), jobs=jobs, at=1).law_input()) is Operation.START_NODE
+    assert next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=119).decision_input()) is None
+    assert (
+        next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=120).decision_input())
+        is Operation.START_NODE
+    )
+    assert (
+        next_event(make.snapshot(claim, node=make.node("Unknown"), jobs=jobs, at=1).decision_input())
+        is Operation.START_NODE
+    )
 
 
 CLAIM = "uid-worker-01-7f4b9c00"
-LOST = {"open": True, "lost": "JobVanished", "asker": CLAIM, "releases": [instant(-900), instant(-120)]}
+LOST = {"open": True, "lost": "JobVanished", "asker": CLAIM, "releases": [timestamp_at(-900), timestamp_at(-120)]}
 
 
 def slot_with(make, ledger=None, *, paid=None, returned=None, lent=None, **fields):
     """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
     annotations = {
         names.ANNOTATION_SHUTDOWN_LEDGER: ledger and json.dumps(ledger),
-        names.ANNOTATION_POWER_DEBT: paid and json.dumps({"since": instant(-9000), "paidAt": instant(paid)}),
-        names.ANNOTATION_RETURN_UNTIL: returned and instant(returned),
+        names.ANNOTATION_POWER_DEBT: paid and json.dumps({"since": timestamp_at(-9000), "paidAt": timestamp_at(paid)}),
+        names.ANNOTATION_RETURN_UNTIL: returned and timestamp_at(returned),
         names.ANNOTATION_LAST_RECLAIM: lent is not None and json.dumps({"reclaimUid": "uid-r", "lent": lent}),
     }
     return make.slot(metadata={"annotations": {key: value for key, value in annotations.items() if value}}, **fields)
 
 
 def node_since(status, changed, created=-3600):
-    ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and instant(changed)}
-    metadata = {"name": "node-worker-01", "creationTimestamp": instant(created)}
+    ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and timestamp_at(changed)}
+    metadata = {"name": "node-worker-01", "creationTimestamp": timestamp_at(created)}
     return CoreNode.from_json({"metadata": metadata, "status": {"conditions": [ready] if status else []}})
 
 
@@ -237,8 +254,8 @@ def node_since(status, changed, created=-3600):
         ({"idle": True, "asker": "other"}, {"end": "Failed"}, None, False),
         ({"idle": True, "asker": CLAIM, "nobody": True}, {"end": "Failed"}, None, False),
         (LOST, None, None, False),
-        ({**LOST, "releases": [instant(-121)]}, None, None, False),
-        ({**LOST, "releases": [instant(-900), instant(-119)]}, None, -500, True),
+        ({**LOST, "releases": [timestamp_at(-121)]}, None, None, False),
+        ({**LOST, "releases": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
         ({**LOST, "open": False}, None, None, True),
         ({**LOST, "lost": ""}, None, None, True),
         ({**LOST, "asker": "other"}, None, None, True),
@@ -246,57 +263,62 @@ def node_since(status, changed, created=-3600):
     ],
 )
 def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, ledger, job, attempted, pending):
-    status = {"lastShutdownAttemptAt": attempted and instant(attempted)}
+    status = {"lastShutdownAttemptAt": attempted and timestamp_at(attempted)}
     claim = make.claim(phase="ready", committed=True, marked=True, **status)
     jobs, slot = [make.job(**job)] if job else [], slot_with(make, ledger)
-    assert make.scope(claim, node=make.node("Unknown"), pulse=Pulse.SILENT, jobs=jobs, slot=slot).owed is pending
+    assert (
+        make.snapshot(
+            claim, node=make.node("Unknown"), pulse=Heartbeat.STOPPED, jobs=jobs, slot=slot
+        ).has_pending_shutdown
+        is pending
+    )
 
 
 @pytest.mark.parametrize(
     ("node", "pulse", "history", "expected"),
     [
-        (node_since("True", -50), Pulse.UNKNOWN, {}, True),
-        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -51}, True),
-        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -50}, False),
-        (node_since("True", -50), Pulse.UNKNOWN, {"paid": -99, "returned": -49}, False),
-        (node_since("True", -50), Pulse.UNKNOWN, {"returned": -49, "lent": False}, False),
-        (node_since("True", -50), Pulse.UNKNOWN, {"returned": -49, "lent": True}, True),
-        (node_since("True", None), Pulse.UNKNOWN, {"paid": -51}, False),
-        (node_since("False", -50), Pulse.UNKNOWN, {}, False),
-        (node_since("False", -50), Pulse.ALIVE, {"paid": -51}, False),
-        (node_since("False", -60, created=-50), Pulse.ALIVE, {"paid": -51}, True),
-        (node_since(None, None), Pulse.ALIVE, {}, False),
-        (None, Pulse.MISSING, {}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {}, True),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -51}, True),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -50}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -99, "returned": -49}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": False}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": True}, True),
+        (node_since("True", None), Heartbeat.UNKNOWN, {"paid": -51}, False),
+        (node_since("False", -50), Heartbeat.UNKNOWN, {}, False),
+        (node_since("False", -50), Heartbeat.ALIVE, {"paid": -51}, False),
+        (node_since("False", -60, created=-50), Heartbeat.ALIVE, {"paid": -51}, True),
+        (node_since(None, None), Heartbeat.ALIVE, {}, False),
+        (None, Heartbeat.NOT_FOUND, {}, False),
     ],
 )
 def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, pulse, history, expected):
     slot = slot_with(make, spec={"killIfCommands": ["game"]}, **history)
-    assert make.scope(node=node, pulse=pulse, slot=slot).owner_came is expected
-    assert not make.scope(make.claim(), node=node, pulse=pulse, slot=slot).owner_came
-    assert not make.scope(node=node, pulse=pulse, slot=slot_with(make, **history)).owner_came
+    assert make.snapshot(node=node, pulse=pulse, slot=slot).powered_on_by_owner is expected
+    assert not make.snapshot(make.claim(), node=node, pulse=pulse, slot=slot).powered_on_by_owner
+    assert not make.snapshot(node=node, pulse=pulse, slot=slot_with(make, **history)).powered_on_by_owner
 
 
 @pytest.mark.parametrize(
     ("ledger", "status", "node", "pulse", "expected"),
     [
-        ({}, {}, None, Pulse.MISSING, True),
-        ({"open": True}, {}, None, Pulse.MISSING, False),
-        ({"nobody": False}, {}, None, Pulse.MISSING, False),
-        ({"asker": "other"}, {}, None, Pulse.MISSING, False),
-        ({}, {"readyAt": instant(-20)}, None, Pulse.MISSING, False),
-        ({}, {}, node_since("Unknown", -31), Pulse.SILENT, True),
-        ({}, {}, node_since("Unknown", -30), Pulse.SILENT, True),
-        ({}, {}, node_since("Unknown", -29), Pulse.SILENT, False),
-        ({}, {}, node_since("Unknown", None), Pulse.SILENT, False),
-        ({}, {"powerRequestedAt": None}, node_since("Unknown", -31), Pulse.SILENT, False),
-        ({}, {}, node_since("Unknown", -31), Pulse.UNKNOWN, False),
-        ({}, {}, node_since("True", -31), Pulse.SILENT, False),
+        ({}, {}, None, Heartbeat.NOT_FOUND, True),
+        ({"open": True}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"nobody": False}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"asker": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({}, {"readyAt": timestamp_at(-20)}, None, Heartbeat.NOT_FOUND, False),
+        ({}, {}, node_since("Unknown", -31), Heartbeat.STOPPED, True),
+        ({}, {}, node_since("Unknown", -30), Heartbeat.STOPPED, True),
+        ({}, {}, node_since("Unknown", -29), Heartbeat.STOPPED, False),
+        ({}, {}, node_since("Unknown", None), Heartbeat.STOPPED, False),
+        ({}, {"powerRequestedAt": None}, node_since("Unknown", -31), Heartbeat.STOPPED, False),
+        ({}, {}, node_since("Unknown", -31), Heartbeat.UNKNOWN, False),
+        ({}, {}, node_since("True", -31), Heartbeat.STOPPED, False),
     ],
 )
 def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, ledger, status, node, pulse, expected):
-    claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": instant(-30), **status})
+    claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
     slot = slot_with(make, {"nobody": True, "asker": CLAIM, **ledger})
-    assert make.scope(claim, node=node, pulse=pulse, slot=slot).found_nobody(claim) is expected
+    assert make.snapshot(claim, node=node, pulse=pulse, slot=slot).never_booted_and_unreachable(claim) is expected
 
 
 @pytest.mark.parametrize(
@@ -314,16 +336,16 @@ def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, led
     ],
 )
 def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(make, job, paid, created, powered_on, proven):
-    claim = make.claim(phase="completed", powerRequestedAt=powered_on and instant(powered_on))
+    claim = make.claim(phase="completed", powerRequestedAt=powered_on and timestamp_at(powered_on))
     jobs, node = [make.job(*job, ended=-50)] if job else [], make.node("Unknown", created=created)
-    assert make.scope(claim, node=node, jobs=jobs, slot=slot_with(make, paid=paid)).proven_off is proven
+    assert make.snapshot(claim, node=node, jobs=jobs, slot=slot_with(make, paid=paid)).is_proven_off is proven
 
 
 @pytest.mark.parametrize(("at", "ended", "proven"), [(9, -5, False), (10, 10, True), (20, 20, True), (30, 20, True)])
 def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, proven):
     jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
-    scope = make.scope(jobs=jobs, slot=slot_with(make, {"endedAt": instant(20)}, paid=10), at=at)
-    assert (scope.shutdown_ended_at(), scope.proven_off) == (make.at(ended), proven)
+    scope = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, paid=10), at=at)
+    assert (scope.shutdown_ended_at(), scope.is_proven_off) == (make.at(ended), proven)
 
 
 @pytest.mark.parametrize(
@@ -341,16 +363,16 @@ def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, prov
 def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, ledger, counted, job, missing):
     slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM, **ledger})
     jobs = [make.job("startup", name=job)] if job else []
-    scope = make.scope(make.claim(shutdownJobName=counted), jobs=jobs, slot=slot)
-    assert (scope.missing_shutdown, scope.law_input().shutdown_in_flight) == (missing, bool(missing))
+    scope = make.snapshot(make.claim(shutdownJobName=counted), jobs=jobs, slot=slot)
+    assert (scope.missing_shutdown_job, scope.decision_input().shutdown_in_flight) == (missing, bool(missing))
 
 
 def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
     pending = make.slot(metadata={"annotations": {names.ANNOTATION_POWER_DEBT: "{}"}})
-    assert make.scope().never_used
-    assert not make.scope(make.claim()).never_used
-    assert not make.scope(slot=pending).never_used
-    assert not make.scope(slot=make.slot(status={"activationsTotal": 1})).never_used
+    assert make.snapshot().never_used
+    assert not make.snapshot(make.claim()).never_used
+    assert not make.snapshot(slot=pending).never_used
+    assert not make.snapshot(slot=make.slot(status={"activationsTotal": 1})).never_used
 
 
 @pytest.mark.parametrize(("deleted", "handled"), [(True, True), (True, False), (False, True)])
@@ -358,8 +380,8 @@ def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, del
     reclaim = make.reclaim()
     metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
     slot = slot_with(make, lent=False if handled else None, spec={"killIfCommands": ["game"]})
-    scope = make.scope(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
-    assert scope.returning is (deleted and handled)
+    scope = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
+    assert scope.is_returning is (deleted and handled)
     assert not replace(scope, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).returning
 
 
@@ -373,8 +395,8 @@ def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, del
 )
 def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, claim, kept_on):
     claim, slot = make.claim(committed=True, **claim), slot_with(make, returned=600)
-    assert make.scope(claim, slot=slot).returned_until == (make.at(600) if kept_on else None)
-    assert make.scope(claim, slot=slot, at=601).returned_until is None
+    assert make.snapshot(claim, slot=slot).return_grace_until == (make.at(600) if kept_on else None)
+    assert make.snapshot(claim, slot=slot, at=601).return_grace_until is None
 
 
 @pytest.mark.parametrize(
@@ -392,7 +414,9 @@ def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, c
 def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(make, phase, reason, asker, expected):
     older = make.claim("older", "failed", created=-900, reason="StartupJobFailed", message="outdated", attempt=3)
     claims = [older, make.claim(phase=phase, reason=reason, message="no image", attempt=1)] if phase else []
-    found = last_failure(make.scope(*claims, slot=slot_with(make, asker and {"asker": asker, "said": "no route"})))
+    found = last_job_failure(
+        make.snapshot(*claims, slot=slot_with(make, asker and {"asker": asker, "said": "no route"}))
+    )
     assert [(c.type, c.status, c.reason, c.message) for c in found] == (
         [("JobFailed", "True", *expected)] if expected else []
     )
@@ -404,7 +428,7 @@ def test_jobs_are_looked_up_by_name_for_active_claims_and_pending_shutdowns(make
         make.claim("b", "failed", committed=True, jobName="b-on", shutdownJobName="b-off"),
         make.claim("c", "failed", jobName="c-on"),
     ]
-    assert recorded_names(slot_with(make, {"jobName": "off-1"}), claims) == ["a-on", "b-on", "b-off", "off-1"]
+    assert recorded_job_names(slot_with(make, {"jobName": "off-1"}), claims) == ["a-on", "b-on", "b-off", "off-1"]
 
 
 def schedule(*, enabled=True, **spec):
@@ -414,29 +438,31 @@ def schedule(*, enabled=True, **spec):
 
 
 def test_schedule_of_a_slot_is_not_indexed_by_its_node():
-    assert list(node_of_machine(schedule())) == []
+    assert list(node_of_scheduled_machine(schedule())) == []
 
 
 @pytest.mark.parametrize(("spec", "blocks"), [({}, True), ({"enabled": False}, False), ({"killSwitch": True}, False)])
 def test_unreadable_schedule_blocks_the_slot_only_while_it_is_in_effect(make, spec, blocks):
-    scope = replace(make.scope(), schedules=(schedule(), schedule(priority="high", **spec)))
-    assert scope.too_new == ('ScheduledMachine hours, spec.priority: this version cannot read "high"' if blocks else "")
+    scope = replace(make.snapshot(), schedules=(schedule(), schedule(priority="high", **spec)))
+    assert scope.unsupported_spec == (
+        'ScheduledMachine hours, spec.priority: this version cannot read "high"' if blocks else ""
+    )
 
 
 def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machine(make):
     taint = {"key": "example.com/booting", "effect": "NoSchedule"}
-    scope = make.scope(node=make.node(taints=[taint]))
-    assert scope.unusable is None
-    assert taint["key"] in replace(scope, group=make.group(nodeReadinessTaints=[taint])).unusable
-    assert replace(scope, which=Which(wrong="another machine")).unusable == "another machine"
+    scope = make.snapshot(node=make.node(taints=[taint]))
+    assert scope.unusable_reason is None
+    assert taint["key"] in replace(scope, group=make.group(nodeReadinessTaints=[taint])).unusable_reason
+    assert replace(scope, identity=IdentityCheck(wrong_machine="another machine")).unusable_reason == "another machine"
 
 
 def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(make):
     jobs, booting = [make.job("shutdown", "Failed")], make.claim(phase="booting", committed=True)
-    ends = [make.scope(node=make.node(), jobs=jobs, at=at).settle_until() for at in (119, 120, 121)]
+    ends = [make.snapshot(node=make.node(), jobs=jobs, at=at).settle_until() for at in (119, 120, 121)]
     assert ends == [make.at(120), None, None]
-    assert make.scope(booting, node=make.node("Unknown"), jobs=jobs).settle_until() is None
-    assert not make.scope(node=make.node("False")).law_input().off_confirmed
+    assert make.snapshot(booting, node=make.node("Unknown"), jobs=jobs).settle_until() is None
+    assert not make.snapshot(node=make.node("False")).decision_input().off_confirmed
 
 
 @pytest.mark.parametrize(
@@ -456,11 +482,11 @@ def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(mak
 def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make, claim, on, job, expected):
     claims = [make.claim(**claim)] if claim else []
     jobs = [] if job is None else [make.job(**job)]
-    assert needed(make.scope(*claims, node=make.node() if on else None, jobs=jobs)) is expected
+    assert needs_monitor(make.snapshot(*claims, node=make.node() if on else None, jobs=jobs)) is expected
 
 
 @pytest.mark.parametrize(("at", "why"), [(9, ""), (10, "the time of its claim is over")])
 def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, why):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, spec={"expiresAt": make.at(10)})
-    assert still_asked(make.scope(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job.uid) == why
+    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job.uid) == why

@@ -7,7 +7,7 @@ import pytest
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
 from homelab_autoscaler.runtime import ConflictError
-from homelab_autoscaler.runtime.client.told import Asked, Write
+from homelab_autoscaler.runtime.client.hooks import RequestInfo, Write
 from homelab_autoscaler.runtime.testing import FakeClock
 
 
@@ -41,7 +41,7 @@ def test_a_server_whose_versions_went_back_is_soon_written_to_again(make):
 
 def test_no_report_is_sent_while_another_thread_patches_the_slot(make):
     writes, slot = SlotWrites(FakeClock()), make.slot()
-    asked = Asked("patch", Node, slot.namespace, slot.name)
+    asked = RequestInfo("patch", Node, slot.namespace, slot.name)
     with ThreadPoolExecutor(1) as other:
         other.submit(writes.asks, asked).result()
         assert not sent(writes, slot)

@@ -3,30 +3,34 @@
 import json
 
 import pytest
-from lab.objects import Builders, instant
+from harness.builders import Builders, timestamp_at
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_autoscaler.lifecycle.succession import expected, left_by, running
+from homelab_autoscaler.lifecycle.startup.takeover import (
+    find_inherited_startup,
+    has_predecessor_job,
+    running_predecessor_job,
+)
 
 make = Builders()
 JOB = "worker-01-startup-1"
 
 
 def old(**changes):
-    status = {"phase": "failed", "reason": "Superseded", "jobName": JOB, "powerRequestedAt": instant(0)}
-    return make.claim("old", **{**status, "finishedAt": instant(5), **changes})
+    status = {"phase": "failed", "reason": "Superseded", "jobName": JOB, "powerRequestedAt": timestamp_at(0)}
+    return make.claim("old", **{**status, "finishedAt": timestamp_at(5), **changes})
 
 
 def startup(end="Complete", *, started=None, deleted=False, **how):
     body = make.job("startup", end, **{"owner": "uid-old", **how}).to_json()
     body["status"] = {**body.get("status", {}), "startTime": started}
-    body["metadata"]["deletionTimestamp"] = instant(1) if deleted else None
+    body["metadata"]["deletionTimestamp"] = timestamp_at(1) if deleted else None
     return Job.from_json(body)
 
 
 def node(ready, since):
-    condition = {"type": "Ready", "status": ready, "lastTransitionTime": instant(since)}
+    condition = {"type": "Ready", "status": ready, "lastTransitionTime": timestamp_at(since)}
     return CoreNode.from_json({"metadata": {"name": "node-worker-01"}, "status": {"conditions": [condition]}})
 
 
@@ -36,7 +40,7 @@ def slot(annotation, **value):
 
 def scope(*, claims=None, new=None, jobs=None, at=10, **how):
     new = make.claim("new", **{"phase": "pending", "created": 5, **(new or {})})
-    return make.scope(*(claims or [old()]), new, jobs=jobs or [startup()], at=at, **how)
+    return make.snapshot(*(claims or [old()]), new, jobs=jobs or [startup()], at=at, **how)
 
 
 SLOW_POOL = make.group(maxNodeProvisionTime="20m")
@@ -46,13 +50,13 @@ CASES = {
     "after the registration timeout": ({"at": 391}, None),
     "just before the timeout of a slow pool": ({"at": 859, "group": SLOW_POOL}, 0),
     "at the timeout of a slow pool": ({"at": 860, "group": SLOW_POOL}, None),
-    "Job has a start time": ({"jobs": [startup(started=instant(2))]}, 2),
+    "Job has a start time": ({"jobs": [startup(started=timestamp_at(2))]}, 2),
     "power-on time is unknown": ({"claims": [old(powerRequestedAt=None)]}, None),
     "Job failed": ({"jobs": [startup("Failed")]}, None),
     "Job still runs": ({"jobs": [startup(None)]}, None),
     "Job of an unrelated claim": ({"jobs": [startup(owner="uid-other", name="other")]}, None),
     "Job that the old claim took over": ({"jobs": [startup(owner="uid-other")]}, 0),
-    "old claim was ready": ({"claims": [old(readyAt=instant(3))]}, None),
+    "old claim was ready": ({"claims": [old(readyAt=timestamp_at(3))]}, None),
     "old claim timed out": ({"claims": [old(reason="DeadlineExceeded", finishedAt=None)]}, None),
     "new claim has its own Job": ({"new": {"phase": "booting", "jobName": "own"}}, None),
     "Job of the new claim was deleted unused": ({"new": {"phase": "booting"}}, 0),
@@ -65,20 +69,20 @@ CASES = {
     "heartbeat lost after the power-on": ({"node": node("Unknown", 1)}, None),
     "earlier shutdown Job": ({"jobs": [startup(), make.job("shutdown", "Complete", owner="uid-old", created=-1)]}, 0),
     "later shutdown Job": ({"jobs": [startup(), make.job("shutdown", "Complete", created=1)]}, None),
-    "later shutdown began": ({"slot": slot(names.ANNOTATION_SHUTDOWN_LEDGER, releases=[instant(1)])}, None),
+    "later shutdown began": ({"slot": slot(names.ANNOTATION_SHUTDOWN_LEDGER, releases=[timestamp_at(1)])}, None),
     "later shutdown succeeded": (
-        {"slot": slot(names.ANNOTATION_POWER_DEBT, since=instant(0), paidAt=instant(1))},
+        {"slot": slot(names.ANNOTATION_POWER_DEBT, since=timestamp_at(0), paidAt=timestamp_at(1))},
         None,
     ),
-    "other claim failed later": ({"claims": [old(), make.claim("other", "failed", finishedAt=instant(1))]}, None),
+    "other claim failed later": ({"claims": [old(), make.claim("other", "failed", finishedAt=timestamp_at(1))]}, None),
 }
 
 
 @pytest.mark.parametrize(("changes", "powered_on_at"), CASES.values(), ids=CASES)
 def test_a_boot_is_taken_over_only_while_the_machine_is_known_to_be_starting(settings, changes, powered_on_at):
-    boot = left_by(scope(**changes), settings)
+    boot = find_inherited_startup(scope(**changes), settings)
     wanted = None if powered_on_at is None else (JOB, "old", make.at(powered_on_at))
-    assert (boot and (boot.job.name, boot.claim.name, boot.asked_at)) == wanted
+    assert (boot and (boot.job.name, boot.claim.name, boot.requested_at)) == wanted
 
 
 @pytest.mark.parametrize(
@@ -92,10 +96,10 @@ def test_a_boot_is_taken_over_only_while_the_machine_is_known_to_be_starting(set
     ],
 )
 def test_the_new_claim_waits_only_for_a_running_startup_job(job, waits):
-    assert running(scope(jobs=[job])) == (job if waits else None)
+    assert running_predecessor_job(scope(jobs=[job])) == (job if waits else None)
 
 
 def test_a_takeover_is_expected_only_if_the_old_claim_has_a_job_and_the_new_claim_has_none():
-    assert expected(scope())
-    assert not expected(scope(claims=[old(jobName="")]))
-    assert not expected(scope(new={"phase": "booting", "jobName": "own"}))
+    assert has_predecessor_job(scope())
+    assert not has_predecessor_job(scope(claims=[old(jobName="")]))
+    assert not has_predecessor_job(scope(new={"phase": "booting", "jobName": "own"}))

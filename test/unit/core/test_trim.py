@@ -1,11 +1,11 @@
 """What is left out of cached objects."""
 
 from homelab_api.core import CoreNode, Job
-from homelab_autoscaler.claim.job_identity import identity
-from homelab_autoscaler.controllers.trim import trimmed_job, trimmed_node
-from homelab_autoscaler.lifecycle.job_spec import JobOptions, build_job
-from homelab_autoscaler.lifecycle.jobs import released_by_us, template_annotations
-from homelab_autoscaler.lifecycle.power_command import PowerCommand
+from homelab_autoscaler.controllers.transforms import trim_job, trim_node
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
+from homelab_autoscaler.slot.job_identity import identify_job
 
 NODE = {
     "kind": "Node",
@@ -28,27 +28,27 @@ REPORT = {
 
 def test_a_node_is_kept_without_the_report_that_nobody_reads():
     reported = {**NODE, "status": {**NODE["status"], **REPORT}}
-    assert trimmed_node(reported) == NODE
+    assert trim_node(reported) == NODE
     assert reported["status"].keys() >= REPORT.keys(), "the object that came is not touched"
-    assert CoreNode.from_json(trimmed_node(reported)) == CoreNode.from_json(reported)
+    assert CoreNode.from_json(trim_node(reported)) == CoreNode.from_json(reported)
 
 
 def test_of_a_nodes_conditions_the_one_that_is_read_is_kept():
     ready = NODE["status"]["conditions"]
     reported = {**NODE, "status": {**NODE["status"], "conditions": [PRESSURE, *ready]}}
-    assert trimmed_node(reported) == NODE
+    assert trim_node(reported) == NODE
     assert reported["status"]["conditions"] == [PRESSURE, *ready], "the object that came is not touched"
 
 
 def test_of_a_nodes_addresses_those_inside_the_cluster_are_kept():
     addresses = [{"type": "Hostname", "address": "w1"}, *NODE["status"]["addresses"]]
-    assert trimmed_node({**NODE, "status": {**NODE["status"], "addresses": addresses}}) == NODE
+    assert trim_node({**NODE, "status": {**NODE["status"], "addresses": addresses}}) == NODE
 
 
 def test_nodes_that_say_less_stay_what_they_are():
     odd = {"metadata": {"name": "w1"}, "status": {"conditions": ["no condition"], "nodeInfo": None}}
     for node in (NODE, odd, {"metadata": {"name": "w1"}}, {"metadata": {"name": "w1"}, "status": None}):
-        assert trimmed_node(node) is node
+        assert trim_node(node) is node
 
 
 def test_a_job_is_kept_without_what_is_only_written(make):
@@ -56,19 +56,19 @@ def test_a_job_is_kept_without_what_is_only_written(make):
     body = build_job(
         "m-startup", "startup", slot, claim, PowerCommand(slot.spec.startup_pod_spec), JobOptions(), ["w1", "w2"]
     )
-    whole, kept = Job.from_json(body), Job.from_json(trimmed_job(body))
-    assert identity(kept) == identity(whole) is not None
+    whole, kept = Job.from_json(body), Job.from_json(trim_job(body))
+    assert identify_job(kept) == identify_job(whole) is not None
     assert template_annotations(kept) == template_annotations(whole) != {}
-    assert released_by_us(kept) == released_by_us(whole)
+    assert was_unsuspended_by_operator(kept) == was_unsuspended_by_operator(whole)
     assert (kept.metadata, kept.spec.suspend, kept.status) == (whole.metadata, whole.spec.suspend, whole.status)
     assert "affinity" not in kept.spec.template["spec"]
     assert "affinity" in body["spec"]["template"]["spec"], "the object that came is not touched"
-    assert trimmed_job(trimmed_job(body)) == trimmed_job(body)
+    assert trim_job(trim_job(body)) == trim_job(body)
 
 
 def test_jobs_of_another_shape_are_read_as_before():
     for template in ({}, {"spec": {}}, {"spec": {"containers": []}}, {"spec": {"containers": [{"name": "c"}]}}):
         body = {"metadata": {"name": "j", "labels": {"a": "b"}}, "spec": {"template": template}}
-        assert identity(Job.from_json(trimmed_job(body))) is None
+        assert identify_job(Job.from_json(trim_job(body))) is None
     for body in ({"metadata": {"name": "j"}}, {"metadata": {"name": "j"}, "spec": {"suspend": True}}):
-        assert trimmed_job(body) is body
+        assert trim_job(body) is body

@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod, Secret
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler.lifecycle.watch_only import watch_only
+from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
 from homelab_autoscaler.runtime import Client, ClientConfig, ForbiddenError, JsonPatch, MergePatch, SystemClock
 from homelab_autoscaler.runtime.client import Reply
 
@@ -43,7 +43,7 @@ def wire():
 @pytest.fixture
 def client(wire):
     made = Client(ClientConfig(host="http://nowhere"), SystemClock(), transport=wire)
-    made.obey(watch_only)
+    made.before_request(enforce_dry_run)
     return made
 
 

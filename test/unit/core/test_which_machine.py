@@ -6,7 +6,14 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_autoscaler.lifecycle.which_machine import Identity, Machines, Twins, Which, identity_of, recorded
+from homelab_autoscaler.lifecycle.node.identity import (
+    DuplicateIdTracker,
+    IdentityCheck,
+    MachineIdentifier,
+    MachineIdentity,
+    recorded_identity,
+    reported_identity,
+)
 
 UUID, OTHER = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
 SWAPPED = "44454C4C-4200-1035-8052-B4C04F5A3132"
@@ -24,7 +31,7 @@ def slot(slot_of):
     def make(name, uuid=None, machine=None):
         marks = {}
         if uuid is not None:
-            marks[names.ANNOTATION_MACHINE] = identity_of(node("any", uuid, machine)).text()
+            marks[names.ANNOTATION_MACHINE] = reported_identity(node("any", uuid, machine)).serialize()
         return slot_of(name, kubernetesNodeName=f"node-{name}", annotations=marks)
 
     return make
@@ -34,11 +41,11 @@ def slot(slot_of):
     "spelt", [UUID, UUID.lower(), UUID.replace("-", ""), f" {UUID}\n", f"{{{UUID}}}", SWAPPED, SWAPPED.lower()]
 )
 def test_one_board_says_one_thing_however_its_firmware_spells_it(spelt):
-    assert identity_of(node("a", spelt)) == identity_of(node("a"))
+    assert reported_identity(node("a", spelt)) == reported_identity(node("a"))
 
 
 def test_what_differs_in_more_than_spelling_differs():
-    said = {identity_of(node("a", value)).system_uuid for value in (UUID, OTHER, UUID[:-1] + "0", UUID[::-1])}
+    said = {reported_identity(node("a", value)).system_uuid for value in (UUID, OTHER, UUID[:-1] + "0", UUID[::-1])}
     assert len(said) == 4
 
 
@@ -59,29 +66,29 @@ def test_what_differs_in_more_than_spelling_differs():
     ],
 )
 def test_a_value_that_no_machine_was_given_identifies_nobody(nobody):
-    assert identity_of(node("a", nobody, nobody)) == Identity()
-    assert identity_of(node("a", nobody)).pair == ""
+    assert reported_identity(node("a", nobody, nobody)) == MachineIdentity()
+    assert reported_identity(node("a", nobody)).pair == ""
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUUID": 7}', '{"systemUUID": ["a"]}', "\x00"])
 def test_a_record_that_cannot_be_read_is_no_record(slot_of, text):
-    assert recorded(slot_of("a", annotations={names.ANNOTATION_MACHINE: text})) == Identity()
+    assert recorded_identity(slot_of("a", annotations={names.ANNOTATION_MACHINE: text})) == MachineIdentity()
 
 
 def test_a_record_reads_as_it_was_written(slot_of):
-    said = identity_of(node("a"))
-    assert json.loads(said.text()).keys() == {"systemUUID", "machineID"}
-    assert recorded(slot_of("a", annotations={names.ANNOTATION_MACHINE: said.text()})) == said
+    said = reported_identity(node("a"))
+    assert json.loads(said.serialize()).keys() == {"systemUUID", "machineID"}
+    assert recorded_identity(slot_of("a", annotations={names.ANNOTATION_MACHINE: said.serialize()})) == said
 
 
 @pytest.mark.parametrize("theirs", ["absent", "Unknown", None])
 def test_a_node_that_says_what_another_slot_recorded_is_that_slots_machine(slot, theirs):
     a, b = slot("a", OTHER, OTHER_ID), slot("b", UUID, ID)
     nodes = [node("node-a")] + ([] if theirs == "absent" else [node("node-b", ready=theirs)])
-    found = Machines.listed([a, b], nodes).judge(a, nodes[0])
-    assert "slot pool/b" in found.wrong
-    assert "node-b" in found.wrong
-    assert not found.shared
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert "slot pool/b" in found.wrong_machine
+    assert "node-b" in found.wrong_machine
+    assert not found.shared_ids
 
 
 @pytest.mark.parametrize(
@@ -89,56 +96,61 @@ def test_a_node_that_says_what_another_slot_recorded_is_that_slots_machine(slot,
 )
 def test_one_value_alone_proves_nothing_and_new_values_are_accepted(slot, uuid, machine):
     a, b = slot("a"), slot("b", UUID, ID)
-    assert Machines.listed([a, b], []).judge(a, node("node-a", uuid, machine)).wrong == ""
+    assert MachineIdentifier.from_lists([a, b], []).check(a, node("node-a", uuid, machine)).wrong_machine == ""
 
 
 @pytest.mark.parametrize("ready", ["True", "False"])
 def test_another_slots_machine_that_lives_under_its_own_name_is_not_ours_under_another(slot, ready):
     a, b = slot("a"), slot("b", UUID, ID)
     nodes = [node("node-a"), node("node-b", ready=ready)]
-    found = Machines.listed([a, b], nodes).judge(a, nodes[0])
-    assert found.wrong == ""
-    assert "slot pool/b" in found.doubt
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine == ""
+    assert "slot pool/b" in found.unconfirmed
 
 
 def test_a_slot_whose_machine_got_a_new_board_keeps_nobody_else_from_using_the_old_one(slot):
     a, b = slot("a"), slot("b", UUID, ID)
     nodes = [node("node-a"), node("node-b", OTHER, OTHER_ID)]
-    found = Machines.listed([a, b], nodes).judge(a, nodes[0])
-    assert (found.wrong, found.doubt) == ("", "")
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert (found.wrong_machine, found.unconfirmed) == ("", "")
 
 
 def test_a_value_on_two_ready_nodes_identifies_nobody_and_both_are_told(slot):
     a, b = slot("a"), slot("b", UUID, ID)
     nodes = [node("node-a"), node("somewhere")]
-    found = Machines.listed([a, b], nodes).judge(a, nodes[0])
-    assert found.wrong == ""
-    assert "systemUUID" in found.shared
-    assert "machineID" in found.shared
-    assert Machines.listed([a, b], [nodes[0], node("c", OTHER, ID, "Unknown")]).judge(a, nodes[0]).shared == ""
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine == ""
+    assert "systemUUID" in found.shared_ids
+    assert "machineID" in found.shared_ids
+    assert (
+        MachineIdentifier.from_lists([a, b], [nodes[0], node("c", OTHER, ID, "Unknown")]).check(a, nodes[0]).shared_ids
+        == ""
+    )
 
 
 def test_what_two_slots_recorded_identifies_neither(slot):
     slots = [slot("a", UUID, ID), slot("b", UUID, ID), slot("c")]
     for entry in slots:
-        assert Machines.listed(slots, []).judge(entry, node(f"node-{entry.name}")).wrong == ""
+        assert MachineIdentifier.from_lists(slots, []).check(entry, node(f"node-{entry.name}")).wrong_machine == ""
 
 
 def test_a_node_that_is_not_there_is_nobodys(slot):
-    assert Machines.listed([slot("a", UUID, ID)], []).judge(slot("b"), None).wrong == ""
+    assert MachineIdentifier.from_lists([slot("a", UUID, ID)], []).check(slot("b"), None).wrong_machine == ""
 
 
 def test_only_a_change_between_one_and_two_ready_nodes_concerns_another_slot():
     present = {}
-    machines = Machines(lambda _: [], lambda said: [n for n in present.values() if said.endswith(ID)], present.get)
-    twins = Twins(machines, lambda _: [])
+    machines = MachineIdentifier(
+        lambda _: [], lambda said: [n for n in present.values() if said.endswith(ID)], present.get
+    )
+    twins = DuplicateIdTracker(machines, lambda _: [])
 
     def hears(name, ready="True"):
         present[name] = node(name, OTHER, ID, ready)
-        return twins.of(present[name])
+        return twins.affected_nodes(present[name])
 
     def loses(name):
-        return twins.of(present.pop(name))
+        return twins.affected_nodes(present.pop(name))
 
     assert hears("a") == set()
     assert hears("a") == set(), "a heartbeat concerns nobody"
@@ -155,29 +167,33 @@ def test_only_a_change_between_one_and_two_ready_nodes_concerns_another_slot():
 def test_an_own_node_that_another_slots_machine_answers_for_is_as_good_as_absent(slot):
     slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
     nodes = [node("node-a", OTHER, OTHER_ID), node("node-b", UUID, ID)]
-    machines = Machines.listed(slots, nodes)
-    assert "is answered for by the machine of slot pool/a" in machines.judge(slots[0], nodes[0]).wrong
-    assert "is answered for by the machine of slot pool/b" in machines.judge(slots[1], nodes[1]).wrong
+    machines = MachineIdentifier.from_lists(slots, nodes)
+    assert "is answered for by the machine of slot pool/a" in machines.check(slots[0], nodes[0]).wrong_machine
+    assert "is answered for by the machine of slot pool/b" in machines.check(slots[1], nodes[1]).wrong_machine
 
 
 def test_an_own_node_with_a_machine_that_nobody_knows_is_one_that_was_exchanged(slot):
     slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
     nodes = [node("node-a", "9" * 8 + UUID[8:], "7" * 31 + "8"), node("node-b", UUID, ID)]
-    assert Machines.listed(slots, nodes).judge(slots[1], nodes[1]).wrong == ""
+    assert MachineIdentifier.from_lists(slots, nodes).check(slots[1], nodes[1]).wrong_machine == ""
 
 
 def test_a_pool_of_clones_wakes_nobody_for_what_their_records_share(slot):
     slots = [slot(name, UUID, ID) for name in ("a", "b", "c")]
     nodes = [node(f"node-{name}", UUID, ID) for name in ("a", "b", "c")]
-    twins = Twins(Machines.listed(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name])
-    assert twins.of(nodes[0]) == set()
+    twins = DuplicateIdTracker(
+        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    )
+    assert twins.affected_nodes(nodes[0]) == set()
 
 
 def test_a_node_that_says_what_another_slot_recorded_concerns_that_one(slot):
     slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
     nodes = [node("node-b", UUID, ID)]
-    twins = Twins(Machines.listed(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name])
-    assert twins.of(nodes[0]) == {"node-a"}
+    twins = DuplicateIdTracker(
+        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    )
+    assert twins.affected_nodes(nodes[0]) == {"node-a"}
 
 
 @pytest.mark.parametrize(
@@ -193,8 +209,8 @@ def test_a_node_that_says_what_another_slot_recorded_concerns_that_one(slot):
 )
 def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, machine, shared, copied):
     nodes = [node("node-a", ready=own), node("other", uuid, machine, other)]
-    found = Machines.listed([], nodes).judge(slot("a"), nodes[0])
-    assert (bool(found.shared), found.copied) == (shared, copied)
+    found = MachineIdentifier.from_lists([], nodes).check(slot("a"), nodes[0])
+    assert (bool(found.shared_ids), found.machine_id_shared) == (shared, copied)
 
 
 @pytest.mark.parametrize(
@@ -213,32 +229,36 @@ def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, mac
 )
 def test_machine_is_found_under_another_name_only_on_a_single_ready_node(slot, own, others, elsewhere):
     a = slot("a", UUID, ID)
-    assert Machines.listed([a], others).judge(a, own) == Which(elsewhere=elsewhere)
+    assert MachineIdentifier.from_lists([a], others).check(a, own) == IdentityCheck(other_node_name=elsewhere)
 
 
 @pytest.mark.parametrize(("theirs", "state"), [([], "is not there"), ([node("node-b", ready="Unknown")], "is silent")])
 def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, theirs, state):
     slots, own = [slot("a"), slot("b", UUID, ID)], node("node-a")
-    assert Machines.listed(slots, theirs).judge(slots[0], own).wrong.endswith(f"whose own node node-b {state}")
+    assert (
+        MachineIdentifier.from_lists(slots, theirs)
+        .check(slots[0], own)
+        .wrong_machine.endswith(f"whose own node node-b {state}")
+    )
 
 
 @pytest.mark.parametrize(("others", "affected"), [(["x"], {"x"}), (["x", "y"], set())])
 def test_change_of_a_node_affects_the_single_node_that_has_its_slots_machine(slot, others, affected):
     a = slot("a", UUID, ID)
     nodes = [node("node-a", OTHER, OTHER_ID), *map(node, others)]
-    twins = Twins(Machines.listed([a], nodes), lambda name: [a] if name == "node-a" else [])
-    assert twins.of(nodes[0]) == affected
-    assert twins.of(nodes[0]) == set()
+    twins = DuplicateIdTracker(MachineIdentifier.from_lists([a], nodes), lambda name: [a] if name == "node-a" else [])
+    assert twins.affected_nodes(nodes[0]) == affected
+    assert twins.affected_nodes(nodes[0]) == set()
 
 
 def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
-    assert identity_of(node("a", UUID, UUID)) == Identity(
+    assert reported_identity(node("a", UUID, UUID)) == MachineIdentity(
         "44454c4c420010358052b4c04f5a3132", "4c4c4544004235108052b4c04f5a3132"
     )
-    assert identity_of(node("a", "01", "ab" * 100)) == Identity("01", "ab" * 64)
+    assert reported_identity(node("a", "01", "ab" * 100)) == MachineIdentity("01", "ab" * 64)
 
 
 def test_manually_written_record_is_normalized(slot_of):
     text = json.dumps({"systemUUID": UUID, "machineID": ID.upper()})
-    found = recorded(slot_of("a", annotations={names.ANNOTATION_MACHINE: text}))
-    assert found == Identity("44454c4c420010358052b4c04f5a3132", ID)
+    found = recorded_identity(slot_of("a", annotations={names.ANNOTATION_MACHINE: text}))
+    assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", ID)

@@ -11,10 +11,9 @@ from homelab_api.core import CoreNode, Lease
 from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
-from homelab_autoscaler.cli.doctor import examined
-from homelab_autoscaler.doctor.facts import Facts, Where
-from homelab_autoscaler.doctor.finding import Check, Verdict
-from homelab_autoscaler.doctor.objects import CustomResourceDefinition
+from homelab_autoscaler.cli.commands.doctor import run_checks
+from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
+from homelab_autoscaler.doctor.state import CrdWithSchemas, DoctorState, DoctorTarget
 from homelab_autoscaler.runtime.certs import create_ca
 from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
 
@@ -90,14 +89,14 @@ def bundle():
 
 @pytest.fixture
 def well(bundle):
-    return Facts(
-        where=Where("pool", autoscaler=("kube-system", "ca")),
+    return DoctorState(
+        target=DoctorTarget("pool", autoscaler=("kube-system", "ca")),
         groups=(group(),),
         slots=(slot("one", "w1"),),
         nodes=(node("w1", {names.LABEL_GROUP: "rack"}), node("cp", {"node-role.kubernetes.io/control-plane": ""})),
         at=NOW,
-        crds={crd["metadata"]["name"]: CustomResourceDefinition.from_json(crd) for crd in definitions()},
-        refusal='admission: "homelab-autoscaler-webhook" belongs to the manager',
+        crds={crd["metadata"]["name"]: CrdWithSchemas.from_json(crd) for crd in definitions()},
+        webhook_denial='admission: "homelab-autoscaler-webhook" belongs to the manager',
         webhook=webhook(bundle),
         leader=lease("homelab-autoscaler", -5),
         leases={"w1": lease("w1", -3)},
@@ -106,13 +105,13 @@ def well(bundle):
 
 
 def findings(facts, check):
-    return [entry for entry in examined(facts) if entry.check is check and entry.verdict is not Verdict.OK]
+    return [entry for entry in run_checks(facts) if entry.check is check and entry.verdict is not CheckOutcome.OK]
 
 
 def test_a_cluster_that_is_well_has_no_finding(well):
-    told = examined(well)
-    assert [entry for entry in told if entry.verdict is not Verdict.OK] == []
-    assert {entry.check for entry in told} == set(Check) - {Check.CARDS}, "cards are looked for on request"
+    told = run_checks(well)
+    assert [entry for entry in told if entry.verdict is not CheckOutcome.OK] == []
+    assert {entry.check for entry in told} == set(DoctorCheck) - {DoctorCheck.CARDS}, "cards are looked for on request"
 
 
 def without(crd):
@@ -136,85 +135,89 @@ CLAIM = {
 CASES = {
     "a kind is missing": (
         lambda well: {"crds": {name: crd for name, crd in well.crds.items() if name != SLOTS}},
-        Check.KINDS,
+        DoctorCheck.KINDS,
         "does not know it",
     ),
     "a kind is older": (
         lambda well: {"crds": {**well.crds, SLOTS: without(well.crds[SLOTS])}},
-        Check.KINDS,
+        DoctorCheck.KINDS,
         "spec.power",
     ),
-    "kinds may not be read": (lambda _: {"crds": None}, Check.KINDS, "may not read"),
-    "nobody leads": (lambda _: {"leader": lease("l", -60)}, Check.MANAGER, "no manager leads"),
-    "no Lease": (lambda _: {"leader": None}, Check.MANAGER, "--own-namespace"),
+    "kinds may not be read": (lambda _: {"crds": None}, DoctorCheck.KINDS, "may not read"),
+    "nobody leads": (lambda _: {"leader": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
+    "no Lease": (lambda _: {"leader": None}, DoctorCheck.MANAGER, "--own-namespace"),
     "a slot that nobody saw": (
         lambda _: {"slots": (slot("one", "w1").model_copy(update={"status": type(slot("a", "b").status)()}),)},
-        Check.MANAGER,
+        DoctorCheck.MANAGER,
         "no manager has looked at one",
     ),
-    "no admission": (lambda _: {"refusal": ""}, Check.ADMISSION, "not installed"),
+    "no admission": (lambda _: {"webhook_denial": ""}, DoctorCheck.ADMISSION, "not installed"),
     "admission away": (
-        lambda _: {"refusal": 'failed calling webhook "slots": connection refused'},
-        Check.ADMISSION,
+        lambda _: {"webhook_denial": 'failed calling webhook "slots": connection refused'},
+        DoctorCheck.ADMISSION,
         "does not answer",
     ),
-    "no right to write slots": (lambda _: {"refusal": "nodes is forbidden"}, Check.ADMISSION, "before admission"),
-    "no authority": (lambda _: {"webhook": webhook(b"")}, Check.CERTIFICATES, "no authority"),
+    "no right to write slots": (
+        lambda _: {"webhook_denial": "nodes is forbidden"},
+        DoctorCheck.ADMISSION,
+        "before admission",
+    ),
+    "no authority": (lambda _: {"webhook": webhook(b"")}, DoctorCheck.CERTIFICATES, "no authority"),
     "an authority that ends": (
         lambda well: {"at": NOW + timedelta(days=36500), "leader": well.leader},
-        Check.CERTIFICATES,
+        DoctorCheck.CERTIFICATES,
         "ends 20",
     ),
-    "no configuration": (lambda _: {"webhook": None}, Check.CERTIFICATES, "no webhook configuration"),
-    "the desk's clock": (lambda _: {"desk_off": -3600.0}, Check.CLOCKS, "3600 s behind"),
-    "a machine's clock": (lambda _: {"leases": {"w1": lease("w1", 90)}}, Check.CLOCKS, "90 s ahead"),
-    "a domain too many": (lambda _: {"slots": (slot("one", "W1.lan"),)}, Check.NODE_NAMES, 'there is "w1"'),
+    "no configuration": (lambda _: {"webhook": None}, DoctorCheck.CERTIFICATES, "no webhook configuration"),
+    "the desk's clock": (lambda _: {"local_clock_skew": -3600.0}, DoctorCheck.CLOCKS, "3600 s behind"),
+    "a machine's clock": (lambda _: {"leases": {"w1": lease("w1", 90)}}, DoctorCheck.CLOCKS, "90 s ahead"),
+    "a domain too many": (lambda _: {"slots": (slot("one", "W1.lan"),)}, DoctorCheck.NODE_NAMES, 'there is "w1"'),
     "a node without a slot": (
         lambda well: {"nodes": (*well.nodes, node("w9", {names.LABEL_GROUP: "rack"}))},
-        Check.STRAY_NODES,
+        DoctorCheck.STRAY_NODES,
         "w9",
     ),
     "nowhere for Jobs": (
         lambda well: {"nodes": (well.nodes[0], node("x", taints=[{"key": "gpu", "effect": "NoSchedule"}]))},
-        Check.JOB_PLACE,
+        DoctorCheck.JOB_PLACE,
         "nowhere to run",
     ),
-    "a slow boot": (lambda _: {"claims": (NodeClaim.from_json(CLAIM),)}, Check.BOOT_TIME, "490 s of 730 s"),
+    "a slow boot": (lambda _: {"claims": (NodeClaim.from_json(CLAIM),)}, DoctorCheck.BOOT_TIME, "490 s of 730 s"),
     "a device that could not be asked": (
         lambda _: {"slots": (driven(condition("Power", "Unknown", "wrong password") | {"reason": "NotAsked"}),)},
-        Check.DEVICES,
+        DoctorCheck.DEVICES,
         "wrong password",
     ),
     "a device of which no answer came": (
         lambda _: {"slots": (driven(condition("Power")),), "unanswered": frozenset({"one"})},
-        Check.DEVICES,
+        DoctorCheck.DEVICES,
         "no answer",
     ),
-    "a device that was never asked": (lambda _: {"slots": (driven(),)}, Check.DEVICES, "--ask-devices"),
+    "a device that was never asked": (lambda _: {"slots": (driven(),)}, DoctorCheck.DEVICES, "--ask-devices"),
     "a complaint": (
         lambda _: {"slots": (slot("one", "w1", [condition("PowerUnknown"), condition("Locked", "False")]),)},
-        Check.CONDITIONS,
+        DoctorCheck.CONDITIONS,
         "PowerUnknown: said so",
     ),
-    "no such autoscaler": (lambda _: {"autoscaler": None}, Check.AUTOSCALER, "no such Deployment"),
+    "no such autoscaler": (lambda _: {"autoscaler": None}, DoctorCheck.AUTOSCALER, "no such Deployment"),
     "one that does not call": (
         lambda _: {"groups": (group(condition("AutoscalerConnected", "False", "has not called")),)},
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "pool rack: has not called",
     ),
     "another provider": (
         lambda _: {"autoscaler": deployment("--cloud-provider", "aws")},
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "externalgrpc",
     ),
     "a taint that it does not know": (
         lambda _: {"groups": (group(nodeReadinessTaints=[READY_TAINT]),)},
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "--startup-taint=example.com/agent",
     ),
     "too short a time": (
         lambda _: {"autoscaler": deployment("--cloud-provider=externalgrpc", "--max-node-provision-time=5m")},
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "at least 730s",
     ),
     "nodes that are kept": (
@@ -222,12 +225,12 @@ CASES = {
             "groups": (group(deleteNodeObjects=False),),
             "slots": tuple(slot(f"s{number}", f"w{number}") for number in range(4)),
         },
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "--ok-total-unready-count=7",
     ),
     "nodes of machines that sleep": (
         lambda _: {"slots": (driven(sleep="keepNode"),) * 4},
-        Check.AUTOSCALER,
+        DoctorCheck.AUTOSCALER,
         "--ok-total-unready-count=7",
     ),
 }

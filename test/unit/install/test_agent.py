@@ -6,23 +6,28 @@ import pytest
 import yaml
 
 from homelab_api import names
-from homelab_autoscaler.controllers.assemble import AssemblyOptions
-from homelab_autoscaler.install.agent import ANNOTATIONS, agent_daemon_set, agent_objects, agent_policy
-from homelab_autoscaler.install.rights import AGENT_RIGHTS, RIGHTS, Scope
-from homelab_autoscaler.install.roles import AGENT, MANAGER, Place, rules
-from homelab_autoscaler.install.teardown import teardown
+from homelab_autoscaler.controllers.setup import ControllerOptions
+from homelab_autoscaler.install.agent import (
+    AGENT_ANNOTATIONS,
+    agent_daemon_set,
+    agent_objects,
+    agent_policy,
+    agent_teardown_script,
+)
+from homelab_autoscaler.install.permissions import AGENT_PERMISSIONS, MANAGER_PERMISSIONS, PermissionScope
+from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, rbac_rules
 
 CONFIG = Path(__file__).parents[3] / "config"
 
 
 def named(kind, objects=None):
-    return [body for body in objects or agent_objects(Place()) if body["kind"] == kind]
+    return [body for body in objects or agent_objects(InstallNamespaces()) if body["kind"] == kind]
 
 
 def test_the_folder_holds_what_the_command_prints():
     resources = yaml.safe_load((CONFIG / "agent" / "kustomization.yaml").read_text())["resources"]
     found = [body for name in resources for body in yaml.safe_load_all((CONFIG / "agent" / name).read_text())]
-    assert found == agent_objects(Place())
+    assert found == agent_objects(InstallNamespaces())
 
 
 def test_an_agents_roles_hold_its_rights_and_no_more():
@@ -37,13 +42,15 @@ def test_an_agents_roles_hold_its_rights_and_no_more():
             {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "watch"]}
         ],
         ("default", AGENT): [{"apiGroups": [""], "resources": ["events"], "verbs": ["create"]}],
-        (names.AGENT_NAMESPACE, MANAGER): rules([right for right in RIGHTS if right.scope is Scope.AGENTS]),
+        (names.AGENT_NAMESPACE, MANAGER): rbac_rules(
+            [right for right in MANAGER_PERMISSIONS if right.scope is PermissionScope.AGENTS]
+        ),
     }
-    assert all(right.why for right in AGENT_RIGHTS)
+    assert all(right.reason for right in AGENT_PERMISSIONS)
 
 
 def test_the_manager_writes_where_the_agents_read():
-    assert AssemblyOptions().agent_namespace == names.AGENT_NAMESPACE
+    assert ControllerOptions().agent_namespace == names.AGENT_NAMESPACE
     places = {body["metadata"]["namespace"] for body in [*named("DaemonSet"), *named("ServiceAccount")]}
     assert places == {names.AGENT_NAMESPACE}
 
@@ -89,8 +96,8 @@ def test_the_policy_fails_closed_and_is_in_force_for_the_agents_account_alone():
 
 @pytest.mark.parametrize("with_requests", [False, True])
 def test_the_teardown_names_everything_that_was_installed_and_what_nodes_carry(with_requests):
-    lines = list(teardown(with_requests=with_requests))
-    for body in agent_objects(Place()):
+    lines = list(agent_teardown_script(with_requests=with_requests))
+    for body in agent_objects(InstallNamespaces()):
         metadata = body["metadata"]
         if metadata.get("namespace") != names.AGENT_NAMESPACE:
             kind = f"{body['kind'].lower()}/{metadata['name']}"
@@ -98,4 +105,4 @@ def test_the_teardown_names_everything_that_was_installed_and_what_nodes_carry(w
     assert any(f"{names.LABEL_RECLAIM_AGENT}-" in line for line in lines)
     forgets = [line for line in lines if line.startswith("kubectl annotate")]
     assert len(forgets) == with_requests
-    assert all(f"{key}-" in line for key in ANNOTATIONS for line in forgets)
+    assert all(f"{key}-" in line for key in AGENT_ANNOTATIONS for line in forgets)

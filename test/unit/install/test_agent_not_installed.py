@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_autoscaler.reclaim.projection import Projection
+from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.runtime import DeniedError, ForbiddenError
 
 
@@ -30,18 +30,18 @@ def node(**labels):
 
 def test_a_refusal_means_that_no_agent_is_there_and_no_node_is_labelled():
     client = Refusing(ForbiddenError("no role", status=403))
-    assert Projection(client, names.AGENT_NAMESPACE).bring(node(), ["game"]) is False
+    assert AgentConfigWriter(client, names.AGENT_NAMESPACE).sync(node(), ["game"]) is False
     assert client.labelled == []
 
 
 def test_a_label_that_was_left_behind_goes_all_the_same():
     client = Refusing(ForbiddenError("no role", status=403))
     labelled = node(**{names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED})
-    assert Projection(client, names.AGENT_NAMESPACE).bring(labelled, []) is True
+    assert AgentConfigWriter(client, names.AGENT_NAMESPACE).sync(labelled, []) is True
     assert len(client.labelled) == 1
 
 
 def test_what_a_policy_denies_is_something_else():
     client = Refusing(DeniedError("a policy says no", status=403))
     with pytest.raises(DeniedError):
-        Projection(client, names.AGENT_NAMESPACE).bring(node(), ["game"])
+        AgentConfigWriter(client, names.AGENT_NAMESPACE).sync(node(), ["game"])

@@ -35,7 +35,7 @@ def test_every_file_of_the_program_reaches_the_builder():
 
 
 @pytest.mark.parametrize(
-    "folder", ["", "api/", "requirements/", "homelab_autoscaler/", "homelab_autoscaler/page/static/"]
+    "folder", ["", "api/", "requirements/", "homelab_autoscaler/", "homelab_autoscaler/web/static/"]
 )
 def test_no_stray_file_does(folder):
     strays = (".env", "secret.yaml", "tls.key", "zones.py.orig", ".#zones.py", ".venv/lib/six.py", "__pycache__/a.pyc")

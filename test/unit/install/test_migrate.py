@@ -2,7 +2,7 @@
 
 import pytest
 
-from homelab_autoscaler.install.migrate import OLD_VERSION, migrated
+from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
 
 POD = {"image": "curlimages/curl:8.17.0", "command": ["/bin/sh"], "args": ["-c", "curl http://bmc/start"]}
 
@@ -24,20 +24,20 @@ def told(result):
 @pytest.mark.requirement("CLAIM-229")
 @pytest.mark.parametrize("value", ["on", True, "true"])
 def test_a_wish_for_power_is_not_carried_over_and_told_with_what_to_do_instead(value):
-    result = migrated(old_node(powerState=value))
+    result = migrate_object(old_node(powerState=value))
     assert "powerState" not in result.body["spec"]
     assert "homelab-autoscaler claim pc-1" in told(result)
 
 
 @pytest.mark.parametrize("value", ["off", False])
 def test_a_wish_to_be_off_needs_nothing_instead(value):
-    result = migrated(old_node(powerState=value))
+    result = migrate_object(old_node(powerState=value))
     assert "powerState" not in result.body["spec"]
     assert "a machine is off while no NodeClaim names its slot" in told(result)
 
 
 def test_a_slot_keeps_its_scripts_its_prices_and_its_pool_under_the_new_label():
-    result = migrated(old_node(pricing={"hourlyRate": "1.5", "podRate": "0.0"}))
+    result = migrate_object(old_node(pricing={"hourlyRate": "1.5", "podRate": "0.0"}))
     assert result.body == {
         "apiVersion": "infra.homecluster.dev/v2alpha1",
         "kind": "Node",
@@ -53,13 +53,13 @@ def test_a_slot_keeps_its_scripts_its_prices_and_its_pool_under_the_new_label():
 
 def test_a_new_label_that_is_there_already_wins_over_the_old_one():
     labels = {"group": "old", "infra.homecluster.dev/group": "new", "room": "cellar"}
-    result = migrated(old_node({"name": "pc-1", "labels": labels}))
+    result = migrate_object(old_node({"name": "pc-1", "labels": labels}))
     assert result.body["metadata"]["labels"] == {"infra.homecluster.dev/group": "new", "room": "cellar"}
     assert 'label "group: old" is left out' in told(result)
 
 
 def test_a_slot_without_a_pool_is_told():
-    assert "no label says which pool" in told(migrated(old_node({"name": "pc-1"})))
+    assert "no label says which pool" in told(migrate_object(old_node({"name": "pc-1"})))
 
 
 def test_what_a_server_and_the_old_operator_wrote_is_left_out():
@@ -76,7 +76,7 @@ def test_what_a_server_and_the_old_operator_wrote_is_left_out():
             "labels": {"group": "rack"},
         }
     ) | {"status": {"progress": "ready", "powerState": "on"}}
-    result = migrated(body)
+    result = migrate_object(body)
     assert result.body["metadata"] == {
         "name": "pc-1",
         "namespace": "lab",
@@ -94,7 +94,7 @@ def test_fields_that_are_no_more_are_left_out_one_by_one_and_silent_values_witho
         "serviceAccount": "power",
         "volumes": [{"name": "bmc", "mountPath": "/bmc", "secretName": "bmc", "configMapName": "", "subPath": "x"}],
     }
-    result = migrated(old_node(startupPodSpec=pod, rack=3))
+    result = migrate_object(old_node(startupPodSpec=pod, rack=3))
     kept = result.body["spec"]["startupPodSpec"]
     assert kept == POD | {
         "serviceAccount": "power",
@@ -108,7 +108,7 @@ def test_fields_that_are_no_more_are_left_out_one_by_one_and_silent_values_witho
 
 
 def test_a_group_keeps_its_options_and_switches_nothing_off_on_the_first_day():
-    result = migrated(
+    result = migrate_object(
         old_group(
             name="rack",
             maxSize=4,
@@ -135,7 +135,7 @@ def test_a_group_keeps_its_options_and_switches_nothing_off_on_the_first_day():
 
 
 def test_a_pool_that_was_called_otherwise_is_told():
-    assert 'spec.name "garage" is left out: the pool is called "rack"' in told(migrated(old_group(name="garage")))
+    assert 'spec.name "garage" is left out: the pool is called "rack"' in told(migrate_object(old_group(name="garage")))
 
 
 @pytest.mark.parametrize(
@@ -152,4 +152,4 @@ def test_a_pool_that_was_called_otherwise_is_told():
 )
 def test_what_cannot_be_migrated_is_refused_by_name(body, says):
     with pytest.raises(ValueError, match=says):
-        migrated(body)
+        migrate_object(body)

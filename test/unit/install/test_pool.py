@@ -5,7 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.install.pool import pool_of
+from homelab_autoscaler.install.pool import generate_pool
 
 
 def node(name, labels=(), provider="", memory="16Gi"):
@@ -19,7 +19,7 @@ def node(name, labels=(), provider="", memory="16Gi"):
 
 
 def found(nodes, slots=(), own=(), driver="redfish"):
-    return pool_of(nodes, list(slots), frozenset(own), "rack", "pool", driver)
+    return generate_pool(nodes, list(slots), frozenset(own), "rack", "pool", driver)
 
 
 def test_each_node_gets_a_slot_and_the_template_what_the_smallest_has():
@@ -29,7 +29,7 @@ def test_each_node_gets_a_slot_and_the_template_what_the_smallest_has():
     assert group["spec"]["adoptRunningMachines"] is True
     assert [entry["spec"]["kubernetesNodeName"] for entry in slots] == ["w1", "w2.lan"]
     assert {entry["metadata"]["labels"][names.LABEL_GROUP] for entry in slots} == {"rack"}
-    assert not made.left_out
+    assert not made.skipped
     Group.from_json(group)
     assert Node.from_json(slots[0]).spec.power
 
@@ -53,4 +53,4 @@ def test_nodes_that_must_not_be_switched_are_left_out_with_the_reason(there, why
     slot = slot_of("mine", kubernetesNodeName="taken")
     made = found([there], [slot], ["m"])
     assert made.objects == []
-    assert why in made.left_out[there.name]
+    assert why in made.skipped[there.name]

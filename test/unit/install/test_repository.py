@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from lab.interposer import Fault
+from harness.faults.injector import Fault
 
 ROOT = Path(__file__).parents[3]
 WORKFLOWS = ROOT / ".github" / "workflows"

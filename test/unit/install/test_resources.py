@@ -2,7 +2,7 @@
 
 import pytest
 import yaml
-from installed.world import ROOT
+from installed.cluster import ROOT
 
 
 @pytest.mark.requirement("FIELD-8")

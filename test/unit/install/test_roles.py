@@ -13,29 +13,29 @@ from homelab_api import names
 from homelab_api.core import Lease
 from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULES
-from homelab_autoscaler.cli.manager import app
-from homelab_autoscaler.cli.run_webhook import AdmissionFlags
-from homelab_autoscaler.install.rights import (
-    AGENT_RIGHTS,
-    CLUSTER_API_RIGHTS,
-    LEASE,
-    RIGHTS,
-    SECRETS,
+from homelab_autoscaler.cli.commands.manager import app
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags
+from homelab_autoscaler.install.permissions import (
+    AGENT_PERMISSIONS,
+    CERTIFICATE_SECRETS,
+    CLUSTER_API_PERMISSIONS,
+    LEADER_LEASE,
+    MANAGER_PERMISSIONS,
     WEBHOOK_CONFIGURATION,
 )
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, Place, manager_roles, pool_roles
-from homelab_autoscaler.lifecycle.job_spec import JobOptions
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.server import ProviderOptions
 from homelab_autoscaler.runtime import ObjectList
-from homelab_autoscaler.schedule.original import LEASE as ORIGINAL_LEASE
-from homelab_autoscaler.schedule.original import OriginalController
-from homelab_autoscaler.webhook import assemble
+from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE as ORIGINAL_LEASE
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+from homelab_autoscaler.webhook import handlers
 
 ROOT = Path(__file__).parents[3]
 CONFIG = ROOT / "config"
 OUR_KINDS = {definition.model.resource.group_resource for definition in DEFINITIONS}
 LISTED_BY_NAME = {("leases", (ORIGINAL_LEASE,))}
-"""What is listed with `fieldSelector=metadata.name=…` only: schedule/original.py."""
+"""What is listed with `fieldSelector=metadata.name=…` only: schedule/five_spot.py."""
 
 
 class Asked:
@@ -78,7 +78,9 @@ def container():
 
 @pytest.mark.requirement("CHANGE-14")
 def test_the_committed_roles_are_what_the_inventory_says():
-    assert load("generate_rbac").differing() == [], "run hack/generate_rbac.py and commit what it writes"
+    assert load("generate_rbac").limit_mismatch_conditions() == [], (
+        "run hack/generate_rbac.py and commit what it writes"
+    )
 
 
 def test_a_stale_role_is_found(monkeypatch, tmp_path):
@@ -88,9 +90,9 @@ def test_a_stale_role_is_found(monkeypatch, tmp_path):
     assert generator.main() == 1
     monkeypatch.setattr("sys.argv", ["generate_rbac.py"])
     assert generator.main() == 0
-    assert generator.differing() == []
+    assert generator.limit_mismatch_conditions() == []
     (tmp_path / "config" / "rbac" / "role.yaml").write_text("rules: []\n")
-    assert generator.differing() == ["config/rbac/role.yaml"]
+    assert generator.limit_mismatch_conditions() == ["config/rbac/role.yaml"]
 
 
 def shipped_rules():
@@ -126,8 +128,8 @@ def test_nobody_may_hand_out_rights_act_as_others_or_create_pods():
 
 
 def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
-    for right in (*RIGHTS, *CLUSTER_API_RIGHTS, *AGENT_RIGHTS):
-        assert right.why, right
+    for right in (*MANAGER_PERMISSIONS, *CLUSTER_API_PERMISSIONS, *AGENT_PERMISSIONS):
+        assert right.reason, right
         assert list(right.verbs) == sorted(right.verbs), right
         if right.names:
             assert not {"create", "deletecollection"} & set(right.verbs), right
@@ -138,12 +140,12 @@ def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
 
 def test_what_may_be_listed_by_name_alone_is_asked_for_so():
     client = Asked()
-    OriginalController(client).serves(datetime(2026, 3, 4, tzinfo=UTC))
+    FiveSpotDetector(client).active_controller(datetime(2026, 3, 4, tzinfo=UTC))
     assert client.asked == [(Lease, None, f"metadata.name={ORIGINAL_LEASE}")]
 
 
 def test_roles_bind_the_managers_service_account_of_whatever_namespace_it_has():
-    built = [*manager_roles(Place("elsewhere", "lab")), *pool_roles(Place("elsewhere", "lab"))]
+    built = [*manager_roles(InstallNamespaces("elsewhere", "lab")), *pool_roles(InstallNamespaces("elsewhere", "lab"))]
     bindings = [body for body in built if body["kind"].endswith("Binding")]
     assert {subject["namespace"] for body in bindings for subject in body["subjects"]} == {"elsewhere"}
     assert {body["metadata"].get("namespace") for body in bindings} == {
@@ -156,7 +158,7 @@ def test_roles_bind_the_managers_service_account_of_whatever_namespace_it_has():
 
 
 def test_pools_of_every_namespace_take_a_cluster_role():
-    assert {body["kind"] for body in pool_roles(Place(pools=None))} == {"ClusterRole", "ClusterRoleBinding"}
+    assert {body["kind"] for body in pool_roles(InstallNamespaces(pools=None))} == {"ClusterRole", "ClusterRoleBinding"}
 
 
 def test_the_deployment_runs_a_command_line_that_the_manager_understands():
@@ -206,15 +208,19 @@ def test_ports_of_services_and_probes_are_ports_of_the_container():
 
 def test_names_in_the_install_are_the_names_in_the_code():
     defaults = {parameter.name: parameter.default for parameter in get_command(app).params}
-    grpc, webhook = ProviderOptions().service, AdmissionFlags().service
+    grpc, webhook = ProviderOptions().service, WebhookFlags().service
     assert named("Service", grpc, "grpc")
     assert named("Service", webhook, "webhook")
     assert named("ServiceAccount", JobOptions().service_account, "pool")["metadata"]["namespace"] == POOLS_NAMESPACE
-    assert (defaults["lease_name"], defaults["grpc_service"], defaults["webhook_service"]) == (LEASE, grpc, webhook)
-    assert set(SECRETS) == {webhook, *(f"{grpc}-{role}" for role in ("ca", "client", "server"))}
+    assert (defaults["lease_name"], defaults["grpc_service"], defaults["webhook_service"]) == (
+        LEADER_LEASE,
+        grpc,
+        webhook,
+    )
+    assert set(CERTIFICATE_SECRETS) == {webhook, *(f"{grpc}-{role}" for role in ("ca", "client", "server"))}
     assert deployment()["metadata"]["namespace"] == names.DEFAULT_NAMESPACE
-    assert named("ValidatingWebhookConfiguration", assemble.CONFIGURATION, "webhook")
-    assert defaults["webhook_configuration"] == assemble.CONFIGURATION == WEBHOOK_CONFIGURATION
+    assert named("ValidatingWebhookConfiguration", handlers.WEBHOOK_CONFIGURATION_NAME, "webhook")
+    assert defaults["webhook_configuration"] == handlers.WEBHOOK_CONFIGURATION_NAME == WEBHOOK_CONFIGURATION
 
 
 @pytest.mark.requirement("FIELD-133")

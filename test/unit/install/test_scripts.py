@@ -2,8 +2,7 @@
 
 import pytest
 
-from homelab_autoscaler.install.migrate import OLD_VERSION, migrated
-from homelab_autoscaler.install.scripts import script_notes
+from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object, script_notes
 
 
 def notes(command, **fields):
@@ -47,7 +46,7 @@ def test_an_account_is_told_what_mounts_its_token():
         "metadata": {"name": "w1"},
         "spec": {"startupPodSpec": {"image": "i", "serviceAccount": "drainer"}},
     }
-    assert "--allowed-service-account=drainer" in "\n".join(migrated(old).notes)
+    assert "--allowed-service-account=drainer" in "\n".join(migrate_object(old).notes)
 
 
 @pytest.mark.parametrize(
@@ -61,6 +60,6 @@ def test_an_account_is_told_what_mounts_its_token():
 )
 def test_the_namespace_is_never_carried_over_without_a_word(before, wanted, after, said):
     metadata = {"name": "g", **({"namespace": before} if before else {})}
-    result = migrated({"apiVersion": OLD_VERSION, "kind": "Group", "metadata": metadata, "spec": {}}, wanted)
+    result = migrate_object({"apiVersion": OLD_VERSION, "kind": "Group", "metadata": metadata, "spec": {}}, wanted)
     assert result.body["metadata"].get("namespace") == after
     assert any(note.startswith(said) for note in result.notes)

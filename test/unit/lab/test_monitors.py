@@ -3,27 +3,27 @@
 import json
 
 import pytest
-from lab.hours import CLOSED, OPEN
-from lab.monitors import MONITORS
-from lab.monitors.claims import CompletedWhenOff, DeletesEnd, LegalMoves, ReadyOrEndedInTime
-from lab.monitors.hours import AwayOutsideItsHours, EndsByAWish, NoClaimLeftBehind, OneClaimForAWindow
-from lab.monitors.marks import NothingOutlivesItsOperation, OnlyOurMarksRemoved, UidsCompared
-from lab.monitors.owner import (
-    NoClaimWhileHeld,
-    NoOffAtTheOwnersHand,
-    NothingAfterARequest,
-    OnceForEachWish,
-    RequestsAreAnswered,
-)
-from lab.monitors.power import (
+from harness.monitors import MONITORS
+from harness.monitors.claims import CompletedWhenOff, DeletionsComplete, ReadyOrEndedInTime, ValidPhaseTransitions
+from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
+from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
-    NoPowerOffWhileWanted,
+    NoJobsWhileReclaimed,
+    NoPowerOffWhileClaimed,
     OneOperationAtATime,
-    OwnersMachine,
 )
-from lab.monitors.whole import ComesToRest, ConvergesAfterFaults, SecretsStaySecret, TargetIsClaims
-from lab.scripted import MANAGER, Script, text
+from harness.monitors.reclaims import (
+    NoClaimWhileReclaimed,
+    NoPowerCommandAfterReclaimRequest,
+    NoPowerOffDuringReturnGrace,
+    ReclaimRequestsProcessed,
+    ScheduleToggledOncePerRequest,
+)
+from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
+from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
+from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
@@ -32,10 +32,10 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_
 def booted():
     """A claim whose machine is on."""
     return (
-        Script()
+        HistoryBuilder()
         .claim("c", committed=True)
         .job("c-startup", "startup", owner="c")
-        .release("c-startup")
+        .unsuspend("c-startup")
         .command("on", "c-startup")
         .power("booting")
         .succeed("c-startup")
@@ -49,52 +49,52 @@ def lock(owner, taken, timeout=300, lease=""):
         **named,
         names.ANNOTATION_LOCK: "scale-up",
         names.ANNOTATION_LOCK_OWNER: owner,
-        names.ANNOTATION_LOCK_TIMESTAMP: text(taken),
+        names.ANNOTATION_LOCK_TIMESTAMP: timestamp_after(taken),
         names.ANNOTATION_LOCK_TIMEOUT: str(timeout),
     }
 
 
 def node(**fields):
-    return Script().put("node", "node-m", by="", spec={"unschedulable": True, **fields})
+    return HistoryBuilder().put("node", "node-m", by="", spec={"unschedulable": True, **fields})
 
 
 SPARED = (names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS)
 
 
 def delete(story):
-    return story.put("claim", "c", by="", deletionTimestamp=text(0))
+    return story.put("claim", "c", by="", deletionTimestamp=timestamp_after(0))
 
 
 def stopped(story):
-    return story.job("m-shutdown-1", "shutdown", owner="c").release("m-shutdown-1").command("off", "m-shutdown-1")
+    return story.job("m-shutdown-1", "shutdown", owner="c").unsuspend("m-shutdown-1").command("off", "m-shutdown-1")
 
 
 def shutdowns(count):
     """As many in a row, within seconds."""
-    story = Script()
+    story = HistoryBuilder()
     for number in range(count):
-        story.job(f"s{number}", "shutdown").release(f"s{number}")
+        story.job(f"s{number}", "shutdown").unsuspend(f"s{number}")
     return story
 
 
 def opened_until(seconds):
-    return {ANNOTATION_OVERRIDE: f"{text(seconds)}/on"}
+    return {ANNOTATION_OVERRIDE: f"{timestamp_after(seconds)}/on"}
 
 
-def served(schedule=OPEN, **spec):
+def served(schedule=ALWAYS_OPEN, **spec):
     """A machine that serves by the clock."""
-    return Script().hours(schedule, **spec).scheduled("c").command("on", "c-startup").power("up")
+    return HistoryBuilder().hours(schedule, **spec).scheduled_claim("c").command("on", "c-startup").power("up")
 
 
 def asked(story):
     """Somebody who works at the machine asks for it."""
-    request = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: text(0)}
+    request = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: timestamp_after(0)}
     story.put("slot", "m", by="", spec={"killIfCommands": ["steam"]})
     return story.put("node", "node-m", by="", annotations=request)
 
 
 def handled(story):
-    last = {"nodeUid": "uid-node-m", "requestedAt": text(0), "reclaimUid": "uid-m"}
+    last = {"nodeUid": "uid-node-m", "requestedAt": timestamp_after(0), "reclaimUid": "uid-m"}
     return story.put("slot", "m", annotations={names.ANNOTATION_LAST_RECLAIM: json.dumps(last)})
 
 
@@ -103,12 +103,12 @@ def held(story, **metadata):
 
 
 def given_back(story, seconds=1000):
-    return story.put("slot", "m", annotations={names.ANNOTATION_RETURN_UNTIL: text(seconds)})
+    return story.put("slot", "m", annotations={names.ANNOTATION_RETURN_UNTIL: timestamp_after(seconds)})
 
 
 def switched(story, *, on, by="", request=""):
     marks = {ANNOTATION_RECLAIM_DISABLED: request} if request else {}
-    return story.put("schedule", "hours", by=by, spec={"schedule": {**OPEN, "enabled": on}}, annotations=marks)
+    return story.put("schedule", "hours", by=by, spec={"schedule": {**ALWAYS_OPEN, "enabled": on}}, annotations=marks)
 
 
 def flipped(story):
@@ -116,21 +116,21 @@ def flipped(story):
 
 
 VIOLATIONS = {
-    "S1 off while wanted": (NoPowerOffWhileWanted, lambda: stopped(booted())),
+    "S1 off while wanted": (NoPowerOffWhileClaimed, lambda: stopped(booted())),
     "S2 two Jobs at once": (
         OneOperationAtATime,
-        lambda: booted().job("a", "shutdown").job("b", "shutdown").release("a").release("b"),
+        lambda: booted().job("a", "shutdown").job("b", "shutdown").unsuspend("a").unsuspend("b"),
     ),
     "S2 one Job asks twice": (OneOperationAtATime, lambda: stopped(booted()).command("off", "m-shutdown-1")),
     "S2 one claim asks twice": (
         OneOperationAtATime,
-        lambda: booted().job("c-startup-2", "startup", owner="c").release("c-startup-2").command("on", "c-startup-2"),
+        lambda: booted().job("c-startup-2", "startup", owner="c").unsuspend("c-startup-2").command("on", "c-startup-2"),
     ),
     "S3 completed while on": (CompletedWhenOff, lambda: booted().claim("c", "completed", committed=True)),
     "S3 finalizer gone while on": (CompletedWhenOff, lambda: booted().put("claim", "c", finalizers=[])),
     "S3 gone before its boot came up": (
         CompletedWhenOff,
-        lambda: Script().claim("c", committed=True).command("on", "c-startup").gone("claim", "c"),
+        lambda: HistoryBuilder().claim("c", committed=True).command("on", "c-startup").delete("claim", "c"),
     ),
     "S3 handed to a claim that carries nothing": (
         CompletedWhenOff,
@@ -153,23 +153,26 @@ VIOLATIONS = {
         CompletedWhenOff,
         lambda: stopped(booted().power("up")).wait(10).claim("c", "completed", committed=True),
     ),
-    "S4 delete by name": (UidsCompared, lambda: Script().send("DELETE", "/x", b"{}")),
+    "S4 delete by name": (WritesHavePreconditions, lambda: HistoryBuilder().send("DELETE", "/x", b"{}")),
     "S4 careless release": (
-        UidsCompared,
-        lambda: Script().send("PATCH", "/x", b'[{"op":"replace","path":"/spec/suspend","value":false}]'),
+        WritesHavePreconditions,
+        lambda: HistoryBuilder().send("PATCH", "/x", b'[{"op":"replace","path":"/spec/suspend","value":false}]'),
     ),
-    "S4 careless finalizer": (UidsCompared, lambda: Script().send("PATCH", "/x", b'{"metadata":{"finalizers":null}}')),
-    "S5 illegal move": (LegalMoves, lambda: booted().claim("c", "booting")),
-    "S5 after the end": (LegalMoves, lambda: booted().claim("c", "failed").claim("c", "ready")),
-    "S5 foreign writer": (LegalMoves, lambda: booted().put("claim", "c", by="", status={"phase": "failed"})),
+    "S4 careless finalizer": (
+        WritesHavePreconditions,
+        lambda: HistoryBuilder().send("PATCH", "/x", b'{"metadata":{"finalizers":null}}'),
+    ),
+    "S5 illegal move": (ValidPhaseTransitions, lambda: booted().claim("c", "booting")),
+    "S5 after the end": (ValidPhaseTransitions, lambda: booted().claim("c", "failed").claim("c", "ready")),
+    "S5 foreign writer": (ValidPhaseTransitions, lambda: booted().put("claim", "c", by="", status={"phase": "failed"})),
     "S6 a fourth attempt": (
         BoundedCommands,
         lambda: (
-            Script()
+            HistoryBuilder()
             .claim("c")
             .put("claim", "c", status={"attempt": 4})
             .job("c-startup", "startup", owner="c")
-            .release("c-startup")
+            .unsuspend("c-startup")
         ),
     ),
     "S6 more power-ons than requests": (BoundedCommands, lambda: booted().command("on", "other-job")),
@@ -179,23 +182,26 @@ VIOLATIONS = {
     ),
     "S6 one more before its pause is over": (
         BoundedCommands,
-        lambda: shutdowns(6).wait(1700).job("s", "shutdown").release("s"),
+        lambda: shutdowns(6).wait(1700).job("s", "shutdown").unsuspend("s"),
     ),
     "S6 more machines than the group may have": (
         BoundedCommands,
         lambda: booted().put("group", "pool", by="", spec={"maxSize": 0}).power("up"),
     ),
-    "S7 foreign cordon": (OnlyOurMarksRemoved, lambda: node().put("node", "node-m", spec={"unschedulable": False})),
+    "S7 foreign cordon": (
+        ForeignMetadataPreserved,
+        lambda: node().put("node", "node-m", spec={"unschedulable": False}),
+    ),
     "S7 foreign taint": (
-        OnlyOurMarksRemoved,
+        ForeignMetadataPreserved,
         lambda: node(taints=[{"key": "theirs", "effect": "NoSchedule"}]).put("node", "node-m", spec={"taints": []}),
     ),
     "S7 foreign annotation": (
-        OnlyOurMarksRemoved,
-        lambda: Script().put("slot", "m", by="", annotations={"theirs": "1"}).put("slot", "m", annotations={}),
+        ForeignMetadataPreserved,
+        lambda: HistoryBuilder().put("slot", "m", by="", annotations={"theirs": "1"}).put("slot", "m", annotations={}),
     ),
     "S7 foreign word to the autoscaler": (
-        OnlyOurMarksRemoved,
+        ForeignMetadataPreserved,
         lambda: (
             node()
             .put("node", "node-m", by="", annotations={names.ANNOTATION_SCALE_DOWN_DISABLED: "true"})
@@ -203,35 +209,39 @@ VIOLATIONS = {
         ),
     ),
     "S7 foreign finalizer": (
-        OnlyOurMarksRemoved,
-        lambda: Script().put("slot", "m", by="", finalizers=["theirs"]).put("slot", "m", finalizers=[]),
+        ForeignMetadataPreserved,
+        lambda: HistoryBuilder().put("slot", "m", by="", finalizers=["theirs"]).put("slot", "m", finalizers=[]),
     ),
     "S7 foreign lock": (
-        OnlyOurMarksRemoved,
-        lambda: Script().put("slot", "m", by="", annotations=lock("other/7", 0)).put("slot", "m", annotations={}),
+        ForeignMetadataPreserved,
+        lambda: (
+            HistoryBuilder().put("slot", "m", by="", annotations=lock("other/7", 0)).put("slot", "m", annotations={})
+        ),
     ),
-    "S8 old truth": (TargetIsClaims, lambda: booted().told(0)),
-    "S8 never true": (TargetIsClaims, lambda: booted().told(5, settled=False)),
-    "S8 report": (TargetIsClaims, lambda: booted().put("group", "pool", status={"target": 2})),
+    "S8 old truth": (TargetSizeMatchesClaims, lambda: booted().observe(0)),
+    "S8 never true": (TargetSizeMatchesClaims, lambda: booted().observe(5, settled=False)),
+    "S8 report": (TargetSizeMatchesClaims, lambda: booted().put("group", "pool", status={"target": 2})),
     "S9 a new Job": (
-        OwnersMachine,
-        lambda: booted().put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").release("s"),
+        NoJobsWhileReclaimed,
+        lambda: (
+            booted().put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").unsuspend("s")
+        ),
     ),
     "S9 after JobsStopped": (
-        OwnersMachine,
+        NoJobsWhileReclaimed,
         lambda: (
             booted()
             .job("s", "shutdown")
             .put("reclaim", "m", spec={"slotRef": {"name": "m"}})
             .put("reclaim", "m", status={"conditions": [{"type": "JobsStopped", "status": "True"}]})
-            .release("s")
+            .unsuspend("s")
         ),
     ),
     "S9 a command": (
-        OwnersMachine,
+        NoJobsWhileReclaimed,
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
     ),
-    "S10 no slot": (AllowedTargets, lambda: booted().gone("slot", "m").command("off", "c-startup")),
+    "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
     "S10 no Job": (AllowedTargets, lambda: booted().command("off", "nobody")),
     "S10 another slot's Job": (AllowedTargets, lambda: booted().job("s", "shutdown", slot="n").command("off", "s")),
     "S10 control plane": (
@@ -240,97 +250,118 @@ VIOLATIONS = {
             booted()
             .put("node", "node-m", by="", labels={names.CONTROL_PLANE_LABELS[0]: ""})
             .job("s", "shutdown")
-            .release("s")
+            .unsuspend("s")
         ),
     ),
     "L1 hot loop": (
-        ComesToRest,
+        BecomesIdle,
         lambda: [
-            story := Script(),
+            story := HistoryBuilder(),
             *(story.put("slot", "m", status={"phase": f"{number}"}) for number in range(60)),
         ][0],
     ),
     "L2 ready too late": (
         ReadyOrEndedInTime,
         lambda: (
-            Script().claim("c", "booting", deadlineAt=text(1)).wait(400).put("claim", "c", status={"phase": "ready"})
+            HistoryBuilder()
+            .claim("c", "booting", deadlineAt=timestamp_after(1))
+            .wait(400)
+            .put("claim", "c", status={"phase": "ready"})
         ),
     ),
-    "L2 for ever": (ReadyOrEndedInTime, lambda: Script().claim("c", "booting", deadlineAt=text(1)).wait(400)),
-    "L3 silent": (DeletesEnd, lambda: delete(booted())),
+    "L2 for ever": (
+        ReadyOrEndedInTime,
+        lambda: HistoryBuilder().claim("c", "booting", deadlineAt=timestamp_after(1)).wait(400),
+    ),
+    "L3 silent": (DeletionsComplete, lambda: delete(booted())),
     "L4 held on": (
-        NothingOutlivesItsOperation,
+        NoStaleLocksOrCordons,
         lambda: (
-            Script().put("slot", "m", annotations=lock("other/1", 2, 10)).wait(400).put("slot", "m", annotations={})
+            HistoryBuilder()
+            .put("slot", "m", annotations=lock("other/1", 2, 10))
+            .wait(400)
+            .put("slot", "m", annotations={})
         ),
     ),
     "L4 locked at rest": (
-        NothingOutlivesItsOperation,
-        lambda: Script().put("slot", "m", annotations=lock(MANAGER, 2)),
+        NoStaleLocksOrCordons,
+        lambda: HistoryBuilder().put("slot", "m", annotations=lock(MANAGER, 2)),
     ),
     "L4 cordoned while it serves": (
-        NothingOutlivesItsOperation,
+        NoStaleLocksOrCordons,
         lambda: booted().put("node", "node-m", annotations={names.ANNOTATION_CORDONED_BY: "drain"}),
     ),
     "L5 too long": (ConvergesAfterFaults, lambda: booted().fault().wait(2800)),
     "H1 on after its window": (
-        AwayOutsideItsHours,
+        OffOutsideWindow,
         lambda: served({"windows": [{"from": "09:00", "to": "09:01"}]}).wait(430).power("off"),
     ),
     "H1 on after its grace": (
-        AwayOutsideItsHours,
-        lambda: served().hours(CLOSED, gracefulShutdownTimeout="1m", nodeDrainTimeout="1m").wait(490),
+        OffOutsideWindow,
+        lambda: served().hours(ALWAYS_CLOSED, gracefulShutdownTimeout="1m", nodeDrainTimeout="1m").wait(490),
     ),
     "H1 on in spite of the kill switch": (
-        AwayOutsideItsHours,
-        lambda: served().hours(OPEN, gracefulShutdownTimeout="1h", killSwitch=True).wait(370),
+        OffOutsideWindow,
+        lambda: served().hours(ALWAYS_OPEN, gracefulShutdownTimeout="1h", killSwitch=True).wait(370),
     ),
     "H1 on after what a person wanted beside the hours": (
-        AwayOutsideItsHours,
+        OffOutsideWindow,
         lambda: (
-            served(CLOSED)
+            served(ALWAYS_CLOSED)
             .put("claim", "c", by="", annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
             .wait(400)
-            .gone("claim", "c", by="")
+            .delete("claim", "c", by="")
             .wait(370)
         ),
     ),
-    "H2 left behind": (NoClaimLeftBehind, lambda: served().gone("schedule", "hours")),
-    "H2 made too late": (NoClaimLeftBehind, lambda: Script().scheduled("c", "")),
-    "H3 a second claim beside the first": (OneClaimForAWindow, lambda: served().scheduled("d", "")),
+    "H2 left behind": (NoClaimLeftBehind, lambda: served().delete("schedule", "hours")),
+    "H2 made too late": (NoClaimLeftBehind, lambda: HistoryBuilder().scheduled_claim("c", "")),
+    "H3 a second claim beside the first": (OneClaimPerWindow, lambda: served().scheduled_claim("d", "")),
     "H3 a second claim while the first lets go": (
-        OneClaimForAWindow,
-        lambda: served().put("claim", "c", deletionTimestamp=text(9)).scheduled("d", ""),
+        OneClaimPerWindow,
+        lambda: served().put("claim", "c", deletionTimestamp=timestamp_after(9)).scheduled_claim("d", ""),
     ),
     "H4 ended in its window": (
-        EndsByAWish,
-        lambda: served().wait(9).put("claim", "c", deletionTimestamp=text(9)),
+        ClaimKeptDuringWindow,
+        lambda: served().wait(9).put("claim", "c", deletionTimestamp=timestamp_after(9)),
     ),
     "H4 gone in its window before its boot began": (
-        EndsByAWish,
+        ClaimKeptDuringWindow,
         lambda: (
-            served().wait(9).send("DELETE", "/claim/c", b'{"preconditions":{"uid":"uid-c"}}').gone("claim", "c", by="")
+            served()
+            .wait(9)
+            .send("DELETE", "/claim/c", b'{"preconditions":{"uid":"uid-c"}}')
+            .delete("claim", "c", by="")
         ),
     ),
-    "R1 off after a request": (NothingAfterARequest, lambda: stopped(asked(booted()))),
+    "R1 off after a request": (NoPowerCommandAfterReclaimRequest, lambda: stopped(asked(booted()))),
     "R1 off after a request of a machine that its schedule gives an owner": (
-        NothingAfterARequest,
+        NoPowerCommandAfterReclaimRequest,
         lambda: stopped(
-            asked(booted()).put("slot", "m", spec={"killIfCommands": []}).hours(OPEN, killIfCommands=["x"])
+            asked(booted()).put("slot", "m", spec={"killIfCommands": []}).hours(ALWAYS_OPEN, killIfCommands=["x"])
         ),
     ),
-    "R2 off in the grace of its return": (NoOffAtTheOwnersHand, lambda: stopped(given_back(booted()))),
-    "R3 claimed while a request stands": (NoClaimWhileHeld, lambda: asked(Script()).scheduled("c", "")),
-    "R3 claimed while it is held": (NoClaimWhileHeld, lambda: held(Script()).scheduled("c", "")),
-    "R4 switched off twice": (OnceForEachWish, lambda: flipped(switched(flipped(served()), on=True))),
-    "R4 switched off without a word": (OnceForEachWish, lambda: switched(served(), on=False, by=MANAGER)),
-    "R4 switched on by a manager": (OnceForEachWish, lambda: switched(flipped(served()), on=True, by=MANAGER)),
-    "R4 returned without a wish": (OnceForEachWish, lambda: held(held(flipped(served())), deletionTimestamp=text(9))),
-    "R5": (RequestsAreAnswered, lambda: asked(booted())),
+    "R2 off in the grace of its return": (NoPowerOffDuringReturnGrace, lambda: stopped(given_back(booted()))),
+    "R3 claimed while a request stands": (
+        NoClaimWhileReclaimed,
+        lambda: asked(HistoryBuilder()).scheduled_claim("c", ""),
+    ),
+    "R3 claimed while it is held": (NoClaimWhileReclaimed, lambda: held(HistoryBuilder()).scheduled_claim("c", "")),
+    "R4 switched off twice": (ScheduleToggledOncePerRequest, lambda: flipped(switched(flipped(served()), on=True))),
+    "R4 switched off without a word": (ScheduleToggledOncePerRequest, lambda: switched(served(), on=False, by=MANAGER)),
+    "R4 switched on by a manager": (
+        ScheduleToggledOncePerRequest,
+        lambda: switched(flipped(served()), on=True, by=MANAGER),
+    ),
+    "R4 returned without a wish": (
+        ScheduleToggledOncePerRequest,
+        lambda: held(held(flipped(served())), deletionTimestamp=timestamp_after(9)),
+    ),
+    "R5": (ReclaimRequestsProcessed, lambda: asked(booted())),
 }
 
 HONEST = {
-    "S1": (NoPowerOffWhileWanted, lambda: stopped(delete(booted()))),
+    "S1": (NoPowerOffWhileClaimed, lambda: stopped(delete(booted()))),
     "S2": (OneOperationAtATime, lambda: stopped(booted())),
     "S3": (CompletedWhenOff, lambda: stopped(booted()).power("off").claim("c", "completed", committed=True)),
     "S3 handed to the live claim that carries the machine": (
@@ -346,12 +377,12 @@ HONEST = {
         CompletedWhenOff,
         lambda: stopped(booted().power("up")).claim("c", "completed", committed=True),
     ),
-    "S4": (UidsCompared, lambda: Script().send("DELETE", "/x", b'{"preconditions":{"uid":"u"}}')),
-    "S5": (LegalMoves, lambda: booted().claim("c", "failed")),
+    "S4": (WritesHavePreconditions, lambda: HistoryBuilder().send("DELETE", "/x", b'{"preconditions":{"uid":"u"}}')),
+    "S5": (ValidPhaseTransitions, lambda: booted().claim("c", "failed")),
     "S6": (BoundedCommands, booted),
-    "S6 after its pause": (BoundedCommands, lambda: shutdowns(6).wait(1900).job("s", "shutdown").release("s")),
+    "S6 after its pause": (BoundedCommands, lambda: shutdowns(6).wait(1900).job("s", "shutdown").unsuspend("s")),
     "S7 our cordon": (
-        OnlyOurMarksRemoved,
+        ForeignMetadataPreserved,
         lambda: (
             node()
             .put("node", "node-m", annotations={names.ANNOTATION_CORDONED_BY: "drain"})
@@ -359,114 +390,130 @@ HONEST = {
         ),
     ),
     "S7 our word to the autoscaler": (
-        OnlyOurMarksRemoved,
+        ForeignMetadataPreserved,
         lambda: node().put("node", "node-m", annotations=dict.fromkeys(SPARED, "true")).put("node", "node-m"),
     ),
     "S7 a dead manager's lock": (
-        OnlyOurMarksRemoved,
-        lambda: Script().put("slot", "m", annotations=lock("before/2", 0, lease="l")).put("slot", "m", annotations={}),
+        ForeignMetadataPreserved,
+        lambda: (
+            HistoryBuilder()
+            .put("slot", "m", annotations=lock("before/2", 0, lease="l"))
+            .put("slot", "m", annotations={})
+        ),
     ),
-    "S8": (TargetIsClaims, lambda: booted().told(1)),
-    "S9": (OwnersMachine, lambda: stopped(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
+    "S8": (TargetSizeMatchesClaims, lambda: booted().observe(1)),
+    "S9": (NoJobsWhileReclaimed, lambda: stopped(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
     "S10": (AllowedTargets, lambda: stopped(booted())),
-    "L1": (ComesToRest, booted),
-    "L2": (ReadyOrEndedInTime, lambda: Script().claim("c", "ready", deadlineAt=text(1)).wait(400)),
+    "L1": (BecomesIdle, booted),
+    "L2": (ReadyOrEndedInTime, lambda: HistoryBuilder().claim("c", "ready", deadlineAt=timestamp_after(1)).wait(400)),
     "L3 parked": (
-        DeletesEnd,
+        DeletionsComplete,
         lambda: delete(booted()).put("claim", "c", status={"conditions": [{"type": "NeedsHuman", "status": "True"}]}),
     ),
     "L3 with its owner": (
-        DeletesEnd,
+        DeletionsComplete,
         lambda: held(delete(booted()).put("claim", "c", status={"phase": "failed", "reason": "EmergencyReclaim"})),
     ),
     "L4": (
-        NothingOutlivesItsOperation,
-        lambda: Script().put("slot", "m", annotations=lock(MANAGER, 2)).put("slot", "m", annotations={}),
+        NoStaleLocksOrCordons,
+        lambda: HistoryBuilder().put("slot", "m", annotations=lock(MANAGER, 2)).put("slot", "m", annotations={}),
     ),
     "L5": (ConvergesAfterFaults, lambda: booted().fault().wait(10)),
     "H1": (
-        AwayOutsideItsHours,
+        OffOutsideWindow,
         lambda: served({"windows": [{"from": "09:00", "to": "09:01"}]}).wait(330).power("off").wait(100),
     ),
-    "H1 in its window": (AwayOutsideItsHours, lambda: served().wait(2000)),
+    "H1 in its window": (OffOutsideWindow, lambda: served().wait(2000)),
     "H1 while nobody can read the schedule": (
-        AwayOutsideItsHours,
-        lambda: served().hours({**CLOSED, "timezone": "Europe/Nowhere"}).wait(2000),
+        OffOutsideWindow,
+        lambda: served().hours({**ALWAYS_CLOSED, "timezone": "Europe/Nowhere"}).wait(2000),
     ),
     "H1 wanted by a person beside the hours": (
-        AwayOutsideItsHours,
-        lambda: served(CLOSED).put("claim", "c", by="", annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).wait(2000),
+        OffOutsideWindow,
+        lambda: (
+            served(ALWAYS_CLOSED).put("claim", "c", by="", annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).wait(2000)
+        ),
     ),
     "H1 with its owner": (
-        AwayOutsideItsHours,
-        lambda: served(CLOSED).put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}}).wait(2000),
+        OffOutsideWindow,
+        lambda: served(ALWAYS_CLOSED).put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}}).wait(2000),
     ),
     "H1 opened by hand": (
-        AwayOutsideItsHours,
-        lambda: served(CLOSED).put("schedule", "hours", by="", annotations=opened_until(1000)).wait(1300),
+        OffOutsideWindow,
+        lambda: served(ALWAYS_CLOSED).put("schedule", "hours", by="", annotations=opened_until(1000)).wait(1300),
     ),
     "H2": (
         NoClaimLeftBehind,
-        lambda: served().put("claim", "c", deletionTimestamp=text(9)).gone("schedule", "hours"),
+        lambda: served().put("claim", "c", deletionTimestamp=timestamp_after(9)).delete("schedule", "hours"),
     ),
-    "H3": (OneClaimForAWindow, lambda: served().gone("claim", "c").scheduled("d", "")),
+    "H3": (OneClaimPerWindow, lambda: served().delete("claim", "c").scheduled_claim("d", "")),
     "H3 back from its owner": (
-        OneClaimForAWindow,
-        lambda: served().put("claim", "c", status={"phase": "failed", "reason": "EmergencyReclaim"}).scheduled("d", ""),
+        OneClaimPerWindow,
+        lambda: (
+            served()
+            .put("claim", "c", status={"phase": "failed", "reason": "EmergencyReclaim"})
+            .scheduled_claim("d", "")
+        ),
     ),
     "H4 ended by a person": (
-        EndsByAWish,
-        lambda: served().wait(9).put("claim", "c", by="", deletionTimestamp=text(9)),
+        ClaimKeptDuringWindow,
+        lambda: served().wait(9).put("claim", "c", by="", deletionTimestamp=timestamp_after(9)),
     ),
     "H4 ended after its window": (
-        EndsByAWish,
-        lambda: served().wait(9).hours(CLOSED).put("claim", "c", deletionTimestamp=text(9)),
+        ClaimKeptDuringWindow,
+        lambda: served().wait(9).hours(ALWAYS_CLOSED).put("claim", "c", deletionTimestamp=timestamp_after(9)),
     ),
     "H4 withdrawn for another": (
-        EndsByAWish,
-        lambda: served().wait(9).claim("d").put("claim", "d", deletionTimestamp=text(9)),
+        ClaimKeptDuringWindow,
+        lambda: served().wait(9).claim("d").put("claim", "d", deletionTimestamp=timestamp_after(9)),
     ),
-    "R1 called back in time": (NothingAfterARequest, lambda: asked(booted()).job("s", "shutdown").release("s")),
+    "R1 called back in time": (
+        NoPowerCommandAfterReclaimRequest,
+        lambda: asked(booted()).job("s", "shutdown").unsuspend("s"),
+    ),
     "R1 sent off before": (
-        NothingAfterARequest,
-        lambda: asked(booted().job("s", "shutdown").release("s")).command("off", "s"),
+        NoPowerCommandAfterReclaimRequest,
+        lambda: asked(booted().job("s", "shutdown").unsuspend("s")).command("off", "s"),
     ),
-    "R1 carried out before": (NothingAfterARequest, lambda: stopped(handled(asked(booted())))),
-    "R2 after its grace": (NoOffAtTheOwnersHand, lambda: stopped(given_back(booted(), 60).wait(60))),
+    "R1 carried out before": (NoPowerCommandAfterReclaimRequest, lambda: stopped(handled(asked(booted())))),
+    "R2 after its grace": (NoPowerOffDuringReturnGrace, lambda: stopped(given_back(booted(), 60).wait(60))),
     "R2 withdrawn by hand": (
-        NoOffAtTheOwnersHand,
+        NoPowerOffDuringReturnGrace,
         lambda: stopped(
             given_back(booted()).put("claim", "c", annotations={names.ANNOTATION_END_REASON: "DeletedByHand"})
         ),
     ),
-    "R3 while it returns": (NoClaimWhileHeld, lambda: held(Script(), deletionTimestamp=text(0)).scheduled("c", "")),
+    "R3 while it returns": (
+        NoClaimWhileReclaimed,
+        lambda: held(HistoryBuilder(), deletionTimestamp=timestamp_after(0)).scheduled_claim("c", ""),
+    ),
     "R4": (
-        OnceForEachWish,
-        lambda: held(switched(held(flipped(served())), on=True), deletionTimestamp=text(9)),
+        ScheduleToggledOncePerRequest,
+        lambda: held(switched(held(flipped(served())), on=True), deletionTimestamp=timestamp_after(9)),
     ),
     "R4 given back by a person": (
-        OnceForEachWish,
-        lambda: held(held(flipped(served())), by="", deletionTimestamp=text(9)),
+        ScheduleToggledOncePerRequest,
+        lambda: held(held(flipped(served())), by="", deletionTimestamp=timestamp_after(9)),
     ),
-    "R5": (RequestsAreAnswered, lambda: asked(booted()).put("node", "node-m", annotations={})),
+    "R5": (ReclaimRequestsProcessed, lambda: asked(booted()).put("node", "node-m", annotations={})),
 }
 
 
 @pytest.mark.parametrize(("monitor", "story"), VIOLATIONS.values(), ids=VIOLATIONS)
 def test_a_monitor_fires_at_a_violation_of_its_guarantee(monitor, story):
-    found = story().judged_by(monitor)
+    found = story().check_with(monitor)
     assert found
     assert all(line.startswith(f"{monitor.guarantee}: ") for line in found)
 
 
 @pytest.mark.parametrize(("monitor", "story"), HONEST.values(), ids=HONEST)
 def test_a_monitor_is_silent_when_its_guarantee_holds(monitor, story):
-    assert story().judged_by(monitor) == []
+    assert story().check_with(monitor) == []
 
 
 def test_a_write_after_everything_was_over_is_a_restless_manager():
     story = booted().put("slot", "m", status={"phase": "off"})
-    assert story.judged_by(ComesToRest, after_end=1) == ["L1: slot m was written after everything was over"]
+    assert story.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]
 
 
 @pytest.mark.requirement("FAULT-129")
@@ -482,12 +529,12 @@ def test_a_write_after_everything_was_over_is_a_restless_manager():
 def test_a_secret_that_turns_up_anywhere_is_seen(leak):
     story = booted()
     leak(story)
-    assert len(story.judged_by(SecretsStaySecret, canary="s3cret")) == 1
-    assert booted().judged_by(SecretsStaySecret, canary="s3cret") == []
+    assert len(story.check_with(NoSecretLeaks, canary="s3cret")) == 1
+    assert booted().check_with(NoSecretLeaks, canary="s3cret") == []
 
 
 def test_every_monitor_is_shown_a_violation():
-    shown = {monitor for monitor, _ in VIOLATIONS.values()} | {SecretsStaySecret}
+    shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
     assert shown == set(MONITORS)
     assert {monitor.guarantee for monitor in MONITORS} == {f"S{n}" for n in range(1, 12)} | {
         f"L{n}" for n in range(1, 6)

@@ -6,12 +6,17 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.v2alpha1 import Group, Node, SlotStatus
-from homelab_api.v2alpha1.energy import Absence, Draw, OpenStretch, Tally, Tariff
-from homelab_autoscaler.facts.energy import Figures, Period, of_slot, together
+from homelab_api.v2alpha1.energy import EnergyState, EnergyTotals, ManagerOutage, OpenInterval, Tariff
 from homelab_autoscaler.phase import record_energy
-from homelab_autoscaler.phase.booking import Sight
-from homelab_autoscaler.phase.stretch import Stretch, declared, metered, used_by
-from homelab_autoscaler.zones import zone
+from homelab_autoscaler.phase.energy import (
+    EnergyInterval,
+    EnergyObservation,
+    claim_energy,
+    estimated_watts,
+    metered_joules,
+)
+from homelab_autoscaler.views.energy import EnergyPeriod, Figures, slot_energy, sum_energy
+from homelab_autoscaler.zones import load_zone
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
@@ -26,8 +31,11 @@ def pool(**tariff):
 
 
 def turned(slot, state, at, place="UTC", **seen):
-    sight = Sight(
-        at, state, zone=zone(place), **{"tariff": Tariff(), "led_since": NOON, "running": state is Draw.ON, **seen}
+    sight = EnergyObservation(
+        at,
+        state,
+        zone=load_zone(place),
+        **{"tariff": Tariff(), "led_since": NOON, "running": state is EnergyState.ON, **seen},
     )
     fields = record_energy(slot, sight)
     return slot.model_copy(update={"status": SlotStatus.model_validate(fields)}) if fields else slot
@@ -48,31 +56,35 @@ def days(slot):
     ],
 )
 def test_a_day_is_as_long_as_it_was_whether_it_is_written_or_read(place, date, hours):
-    ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=zone(place)).astimezone(UTC)
-    on = turned(new(idle=100), Draw.ON, ends - 2 * DAY, place, first_joules=0)
-    today = of_slot(on, pool(timeZone=place), ends).periods[Period.TODAY]
+    ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(place)).astimezone(UTC)
+    on = turned(new(idle=100), EnergyState.ON, ends - 2 * DAY, place, first_joules=0)
+    today = slot_energy(on, pool(timeZone=place), ends).periods[EnergyPeriod.TODAY]
     assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "declared")
-    assert of_slot(on, pool(timeZone=place), ends + timedelta(seconds=1)).periods[Period.TODAY].kwh == 0
-    written = days(turned(on, Draw.OFF, ends + DAY, place, last_joules=1_000_003))
+    assert slot_energy(on, pool(timeZone=place), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
+    written = days(turned(on, EnergyState.OFF, ends + DAY, place, last_joules=1_000_003))
     assert [(day["onSeconds"], day["measured"]) for day in written if day["date"] == date] == [(hours * 3600, True)]
     assert sum(day["joules"] for day in written) == 1_000_003
 
 
 def test_days_leave_after_31_and_the_total_keeps_them():
-    on, later = turned(new(idle=1000), Draw.ON, NOON), NOON + 400 * DAY
-    off = turned(on, Draw.OFF, later)
+    on, later = turned(new(idle=1000), EnergyState.ON, NOON), NOON + 400 * DAY
+    off = turned(on, EnergyState.OFF, later)
     assert len(days(off)) == 31
     for slot in (on, off):
-        assert [used.kwh for used in of_slot(slot, None, later).periods.values()] == [12, 6 * 24 + 12, 30 * 24 + 12]
-    rested = of_slot(off, None, later + 40 * DAY)
-    assert (rested.kwh_total, rested.periods[Period.MONTH].kwh, rested.periods[Period.TODAY].saved_kwh) == (9600, 0, 12)
+        assert [used.kwh for used in slot_energy(slot, None, later).periods.values()] == [12, 6 * 24 + 12, 30 * 24 + 12]
+    rested = slot_energy(off, None, later + 40 * DAY)
+    assert (rested.kwh_total, rested.periods[EnergyPeriod.MONTH].kwh, rested.periods[EnergyPeriod.TODAY].saved_kwh) == (
+        9600,
+        0,
+        12,
+    )
 
 
 @pytest.mark.parametrize(("released", "hours"), [(NOON + 3 * HOUR, 1), (None, 0)])
 def test_a_boot_counts_from_the_release_of_its_job_if_there_is_one(released, hours):
-    booting = turned(turned(new(idle=1000), Draw.OFF, NOON), Draw.ON, NOON + HOUR, running=False)
-    off = turned(booting, Draw.OFF, NOON + 4 * HOUR, released=released)
-    used = of_slot(off, None, NOON + 4 * HOUR).periods[Period.TODAY]
+    booting = turned(turned(new(idle=1000), EnergyState.OFF, NOON), EnergyState.ON, NOON + HOUR, running=False)
+    off = turned(booting, EnergyState.OFF, NOON + 4 * HOUR, released=released)
+    used = slot_energy(off, None, NOON + 4 * HOUR).periods[EnergyPeriod.TODAY]
     assert (used.on_hours, used.saved_kwh) == (hours, 4 - hours)
 
 
@@ -88,30 +100,30 @@ def test_a_boot_counts_from_the_release_of_its_job_if_there_is_one(released, hou
     ids=["went on", "began anew", "lost what was not stored", "showed 0 by mistake", "another plug"],
 )
 def test_the_whole_life_of_a_meter_is_not_booked_on_one_session(first, last, kwh, source):
-    on = turned(new(idle=1000), Draw.ON, NOON, first_joules=round(first * 3.6e6))
-    used = of_slot(turned(on, Draw.OFF, NOON + HOUR, last_joules=round(last * 3.6e6)), None, NOON + HOUR)
-    assert (used.kwh_total, used.periods[Period.TODAY].source) == (kwh, source)
+    on = turned(new(idle=1000), EnergyState.ON, NOON, first_joules=round(first * 3.6e6))
+    used = slot_energy(turned(on, EnergyState.OFF, NOON + HOUR, last_joules=round(last * 3.6e6)), None, NOON + HOUR)
+    assert (used.kwh_total, used.periods[EnergyPeriod.TODAY].source) == (kwh, source)
 
 
 def test_the_total_does_not_fall_when_the_first_watts_are_corrected():
-    on, later = turned(new(), Draw.ON, NOON), NOON + 10 * HOUR
+    on, later = turned(new(), EnergyState.ON, NOON), NOON + 10 * HOUR
     mistyped, corrected = (on.model_copy(update={"spec": new(idle=idle).spec}) for idle in (1000, 100))
-    seen = [of_slot(slot, None, later) for slot in (mistyped, corrected, turned(corrected, Draw.OFF, later))]
-    assert [(used.periods[Period.TODAY].kwh, used.kwh_total) for used in seen] == [(10, 0), (1, 0), (1, 1)]
+    seen = [slot_energy(slot, None, later) for slot in (mistyped, corrected, turned(corrected, EnergyState.OFF, later))]
+    assert [(used.periods[EnergyPeriod.TODAY].kwh, used.kwh_total) for used in seen] == [(10, 0), (1, 0), (1, 1)]
 
 
 def test_what_is_not_known_is_not_zero_and_currencies_are_not_added():
     def after_an_hour(slot, currency):
-        return of_slot(turned(slot, Draw.ON, NOON), pool(pricePerKWh="2", currency=currency), NOON + HOUR)
+        return slot_energy(turned(slot, EnergyState.ON, NOON), pool(pricePerKWh="2", currency=currency), NOON + HOUR)
 
-    assert of_slot(new(idle=5), None, NOON).periods[Period.TODAY] == Figures()
-    held = turned(new(idle=5), Draw.UNKNOWN, NOON)
-    assert of_slot(held, None, NOON + HOUR).periods[Period.TODAY] == Figures(on_hours=0, unknown_hours=1)
+    assert slot_energy(new(idle=5), None, NOON).periods[EnergyPeriod.TODAY] == Figures()
+    held = turned(new(idle=5), EnergyState.UNKNOWN, NOON)
+    assert slot_energy(held, None, NOON + HOUR).periods[EnergyPeriod.TODAY] == Figures(on_hours=0, unknown_hours=1)
     silent, euros = after_an_hour(new(), "EUR"), after_an_hour(new(idle=1000), "EUR")
-    assert silent.periods[Period.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
-    both = together([silent, euros]).periods[Period.TODAY]
+    assert silent.periods[EnergyPeriod.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
+    both = sum_energy([silent, euros]).periods[EnergyPeriod.TODAY]
     assert (both.on_hours, both.kwh, both.cost, both.partial) == (2, 1, 2, True)
-    assert together([euros, after_an_hour(new(idle=1000), "CHF")]).periods[Period.TODAY].cost is None
+    assert sum_energy([euros, after_an_hour(new(idle=1000), "CHF")]).periods[EnergyPeriod.TODAY].cost is None
 
 
 def test_a_record_that_cannot_be_read_leaves_its_slot_readable():
@@ -122,7 +134,7 @@ def test_full_record_survives_a_json_round_trip():
     chance, slot = random.Random(1), new(idle=137, standby=7)
     for number in range(33 * 3):
         at = NOON + (number + chance.random()) * 8 * HOUR
-        slot = turned(slot, list(Draw)[number % 3], at, first_joules=0, last_joules=chance.randrange(10**7))
+        slot = turned(slot, list(EnergyState)[number % 3], at, first_joules=0, last_joules=chance.randrange(10**7))
     body = slot.status.to_json()
     assert len(body["energy"]["days"]) == 31
     kept = SlotStatus.model_validate(body)
@@ -131,11 +143,11 @@ def test_full_record_survives_a_json_round_trip():
 
 @pytest.mark.parametrize("doubt", ["PowerUnknown", "PowerMismatch"])
 def test_a_machine_that_may_be_on_saves_nothing(doubt):
-    body = turned(new(idle=1000), Draw.OFF, NOON).to_json()
+    body = turned(new(idle=1000), EnergyState.OFF, NOON).to_json()
     said = {"type": doubt, "status": "True", "reason": "Said", "lastTransitionTime": (NOON + HOUR).isoformat()}
     body["status"]["conditions"] = [said]
-    used = of_slot(Node.from_json(body), None, NOON + 4 * HOUR)
-    assert (used.periods[Period.TODAY].saved_kwh, used.watts_now) == (1, None)
+    used = slot_energy(Node.from_json(body), None, NOON + 4 * HOUR)
+    assert (used.periods[EnergyPeriod.TODAY].saved_kwh, used.watts_now) == (1, None)
 
 
 def at(seconds):
@@ -153,22 +165,30 @@ def at(seconds):
     ],
 )
 def test_declared_watts_give_the_consumption_and_the_saving_of_each_state(watts, on, off):
-    assert [declared(new(**watts), state) for state in (Draw.ON, Draw.OFF, Draw.UNKNOWN)] == [on, off, (None, None)]
+    assert [
+        estimated_watts(new(**watts), state) for state in (EnergyState.ON, EnergyState.OFF, EnergyState.UNKNOWN)
+    ] == [on, off, (None, None)]
 
 
 @pytest.mark.parametrize(
     ("stretch", "expected"),
     [
-        (Stretch(100, 200, Draw.ON, 10), Tally(80, 800)),
-        (Stretch(100, 200, Draw.ON), Tally(80, unrated_seconds=80)),
-        (Stretch(100, 200, Draw.OFF, 2, 8), Tally(joules=160, saved_joules=640)),
-        (Stretch(100, 200, Draw.OFF), Tally()),
-        (Stretch(100, 200, Draw.UNKNOWN), Tally(unknown_seconds=80)),
-        (Stretch(100, 200, Draw.ON, 10, blind=((0, 50), (110, 140), (130, 150))), Tally(50, 500, unknown_seconds=30)),
-        (Stretch(100, 200, Draw.ON, 10, measured=300, blind=((190, 250),)), Tally(70, 240, 240, unknown_seconds=10)),
-        (Stretch(101, 200, Draw.ON, measured=10), Tally(80, 9, 9)),
-        (Stretch(100, 110, Draw.ON, 10), Tally()),
-        (Stretch(120, 120, Draw.ON, measured=300), Tally()),
+        (EnergyInterval(100, 200, EnergyState.ON, 10), EnergyTotals(80, 800)),
+        (EnergyInterval(100, 200, EnergyState.ON), EnergyTotals(80, unrated_seconds=80)),
+        (EnergyInterval(100, 200, EnergyState.OFF, 2, 8), EnergyTotals(joules=160, saved_joules=640)),
+        (EnergyInterval(100, 200, EnergyState.OFF), EnergyTotals()),
+        (EnergyInterval(100, 200, EnergyState.UNKNOWN), EnergyTotals(unknown_seconds=80)),
+        (
+            EnergyInterval(100, 200, EnergyState.ON, 10, unobserved=((0, 50), (110, 140), (130, 150))),
+            EnergyTotals(50, 500, unknown_seconds=30),
+        ),
+        (
+            EnergyInterval(100, 200, EnergyState.ON, 10, measured_joules=300, unobserved=((190, 250),)),
+            EnergyTotals(70, 240, 240, unknown_seconds=10),
+        ),
+        (EnergyInterval(101, 200, EnergyState.ON, measured_joules=10), EnergyTotals(80, 9, 9)),
+        (EnergyInterval(100, 110, EnergyState.ON, 10), EnergyTotals()),
+        (EnergyInterval(120, 120, EnergyState.ON, measured_joules=300), EnergyTotals()),
     ],
 )
 def test_tally_counts_only_the_time_inside_the_requested_interval(stretch, expected):
@@ -190,8 +210,8 @@ def test_tally_counts_only_the_time_inside_the_requested_interval(stretch, expec
     ],
 )
 def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, last, seconds, joules):
-    opened = OpenStretch(start=NOON, state=Draw.ON, meter_joules=first)
-    assert metered(opened, last, int(at(seconds).timestamp())) == joules
+    opened = OpenInterval(start=NOON, state=EnergyState.ON, meter_joules=first)
+    assert metered_joules(opened, last, int(at(seconds).timestamp())) == joules
 
 
 @pytest.mark.parametrize(
@@ -207,34 +227,34 @@ def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, la
     ],
 )
 def test_energy_of_a_claim_is_the_same_before_and_after_power_off(make, watts, status, meter, expected):
-    claim, on = make.claim(phase="ready", **status), turned(new(**watts), Draw.ON, NOON, first_joules=0)
-    off = turned(on, Draw.OFF, at(100), last_joules=meter)
-    for used in (used_by(claim, on, [], at(100), meter), used_by(claim, off, [], at(150))):
+    claim, on = make.claim(phase="ready", **status), turned(new(**watts), EnergyState.ON, NOON, first_joules=0)
+    off = turned(on, EnergyState.OFF, at(100), last_joules=meter)
+    for used in (claim_energy(claim, on, [], at(100), meter), claim_energy(claim, off, [], at(150))):
         assert (used and (used.on_seconds, used.joules, used.source)) == expected
-    assert used_by(claim, new(**watts), [], at(100)) is None
+    assert claim_energy(claim, new(**watts), [], at(100)) is None
 
 
 def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
     def counters(slot):
-        found = slot.status.energy.head().counters
+        found = slot.status.energy.without_days().counters
         return found.on_seconds, found.measured_joules, found.declared_joules, found.saved_joules, found.cost_micros
 
     cheap, dear = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
-    slot = turned(new(idle=100, standby=10), Draw.OFF, NOON, tariff=cheap)
-    slot = turned(slot, Draw.ON, at(100), tariff=dear, first_joules=0)
+    slot = turned(new(idle=100, standby=10), EnergyState.OFF, NOON, tariff=cheap)
+    slot = turned(slot, EnergyState.ON, at(100), tariff=dear, first_joules=0)
     assert counters(slot) == (0, 0, 1000, 9000, 100)
-    slot = turned(slot, Draw.OFF, at(200), last_joules=30_000)
+    slot = turned(slot, EnergyState.OFF, at(200), last_joules=30_000)
     assert counters(slot) == (100, 30_000, 1000, 9000, 30_100)
-    assert counters(turned(slot, Draw.ON, at(300))) == (100, 30_000, 2000, 18_000, 30_100)
-    assert counters(turned(slot, Draw.ON, at(300), tariff=cheap, led_since=at(250))) == (0, 0, 500, 4500, 50)
+    assert counters(turned(slot, EnergyState.ON, at(300))) == (100, 30_000, 2000, 18_000, 30_100)
+    assert counters(turned(slot, EnergyState.ON, at(300), tariff=cheap, led_since=at(250))) == (0, 0, 500, 4500, 50)
 
 
 @pytest.mark.parametrize(
     ("released", "start"), [(None, 300), (at(50), 300), (at(100), 100), (at(250), 250), (at(400), 300)]
 )
 def test_session_starts_at_the_job_release_unless_the_job_belongs_to_an_earlier_boot(released, start):
-    off = turned(turned(new(idle=10), Draw.ON, NOON), Draw.OFF, at(100))
-    assert turned(off, Draw.ON, at(300), released=released).status.energy.head().open.start == at(start)
+    off = turned(turned(new(idle=10), EnergyState.ON, NOON), EnergyState.OFF, at(100))
+    assert turned(off, EnergyState.ON, at(300), released=released).status.energy.without_days().open.start == at(start)
 
 
 @pytest.mark.parametrize(
@@ -247,29 +267,36 @@ def test_session_starts_at_the_job_release_unless_the_job_belongs_to_an_earlier_
     ],
 )
 def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(seen, source):
-    assert turned(new(idle=10), Draw.ON, NOON, **seen).status.energy.head().open.source == source
+    assert turned(new(idle=10), EnergyState.ON, NOON, **seen).status.energy.without_days().open.source == source
 
 
 def test_time_without_a_leader_is_recorded_as_unknown():
-    off = turned(turned(new(idle=10), Draw.ON, NOON), Draw.OFF, at(100), away=[Absence(start=at(10), until=at(40))])
+    off = turned(
+        turned(new(idle=10), EnergyState.ON, NOON),
+        EnergyState.OFF,
+        at(100),
+        away=[ManagerOutage(start=at(10), until=at(40))],
+    )
     assert days(off) == [
         {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}
     ]
 
 
 def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
-    off = turned(turned(new(idle=10), Draw.ON, NOON - HOUR), Draw.OFF, NOON, "Pacific/Kiritimati")
+    off = turned(turned(new(idle=10), EnergyState.ON, NOON - HOUR), EnergyState.OFF, NOON, "Pacific/Kiritimati")
     assert [day["date"] for day in days(off)] == ["2026-03-05"]
-    assert [(day["date"], day["joules"]) for day in days(turned(off, Draw.ON, at(60)))] == [("2026-03-04", 36_000)]
+    assert [(day["date"], day["joules"]) for day in days(turned(off, EnergyState.ON, at(60)))] == [
+        ("2026-03-04", 36_000)
+    ]
 
 
 @pytest.mark.parametrize(("first_joules", "total"), [(None, 1), (0, 0)])
 def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(first_joules, total):
-    on = turned(new(idle=1000), Draw.ON, NOON, first_joules=first_joules)
-    assert of_slot(on, None, NOON + HOUR).kwh_total == pytest.approx(total, abs=0.01)
+    on = turned(new(idle=1000), EnergyState.ON, NOON, first_joules=first_joules)
+    assert slot_energy(on, None, NOON + HOUR).kwh_total == pytest.approx(total, abs=0.01)
 
 
 def test_earlier_days_are_unchanged_when_a_later_day_is_recorded():
-    off = turned(turned(new(idle=1), Draw.ON, NOON), Draw.OFF, NOON + DAY)
-    written = days(turned(off, Draw.ON, NOON + DAY + HOUR))
+    off = turned(turned(new(idle=1), EnergyState.ON, NOON), EnergyState.OFF, NOON + DAY)
+    written = days(turned(off, EnergyState.ON, NOON + DAY + HOUR))
     assert [(day["date"], day["joules"]) for day in written] == [("2026-03-04", 43_200), ("2026-03-05", 43_200)]

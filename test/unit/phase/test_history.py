@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase, SlotStatus
-from homelab_autoscaler.phase import ClaimFact, expire, next_expiry, record
+from homelab_autoscaler.phase import ClaimInput, expire_history, next_history_expiry, record
 from homelab_autoscaler.settings import Settings
 
 NOON = datetime(2026, 3, 4, 12, 0, tzinfo=UTC)
 LIMITS = Settings()
-CLAIM = ClaimFact(ClaimPhase.PENDING, uid="u", name="w1-7f4b9c00")
+CLAIM = ClaimInput(ClaimPhase.PENDING, uid="u", name="w1-7f4b9c00")
 P = SlotPhase
 
 
@@ -57,9 +57,9 @@ def test_nothing_is_written_when_nothing_changes():
 
 def test_the_claim_beside_the_phase_is_the_live_one_and_leaves_with_it():
     status = after(SlotStatus(), P.PENDING, claim=CLAIM)
-    other = ClaimFact(ClaimPhase.PENDING, uid="v", name="w1-00000001")
+    other = ClaimInput(ClaimPhase.PENDING, uid="v", name="w1-00000001")
     assert record(status, P.PENDING, NOON, other, "", LIMITS) == {"claim": "w1-00000001"}
-    ended = ClaimFact(ClaimPhase.FAILED, uid="u", name=CLAIM.name)
+    ended = ClaimInput(ClaimPhase.FAILED, uid="u", name=CLAIM.name)
     fields = record(status, P.OFF, NOON, ended, "DeadlineExceeded", LIMITS)
     assert fields["claim"] is None
     assert fields["recentTransitions"][-1]["claim"] == CLAIM.name
@@ -122,8 +122,8 @@ def test_a_slot_that_boots_every_two_minutes_keeps_512_boots_and_32_rows_of_the_
     assert (len(status.recent_transitions), status.recent_activations) == (32, boots[-512:])
     assert (status.activations_last24_h, status.activations_total) == (512, 530)
     day_after = boots[-512] + timedelta(hours=24)
-    assert "activationsLast24H" not in expire(status, day_after - timedelta(seconds=1), LIMITS)
-    assert expire(status, day_after, LIMITS)["activationsLast24H"] == 511
+    assert "activationsLast24H" not in expire_history(status, day_after - timedelta(seconds=1), LIMITS)
+    assert expire_history(status, day_after, LIMITS)["activationsLast24H"] == 511
 
 
 @pytest.mark.requirement("STATE-19")
@@ -137,9 +137,9 @@ def test_the_ring_keeps_the_order_of_the_writes_when_the_clock_steps_back():
 def test_what_left_the_window_is_dropped_with_its_count():
     status = after(SlotStatus(), P.OFF, P.BOOTING, P.READY)
     day = timedelta(seconds=LIMITS.history_window)
-    assert next_expiry(status, LIMITS) == NOON + day
-    assert expire(status, NOON + day - timedelta(seconds=1), LIMITS) == {}
-    fields = expire(status, NOON + day + timedelta(seconds=1), LIMITS)
+    assert next_history_expiry(status, LIMITS) == NOON + day
+    assert expire_history(status, NOON + day - timedelta(seconds=1), LIMITS) == {}
+    fields = expire_history(status, NOON + day + timedelta(seconds=1), LIMITS)
     assert [entry["to"] for entry in fields["recentTransitions"]] == ["ready"]
     assert fields["recentActivations"] == []
     assert fields["activationsLast24H"] == 0
@@ -149,19 +149,19 @@ def test_what_left_the_window_is_dropped_with_its_count():
 def test_expiry_has_something_to_do_at_the_instant_that_it_names_and_nothing_after():
     status = after(SlotStatus(), P.OFF, P.BOOTING, P.READY)
     seen = 0
-    while (due := next_expiry(status, LIMITS)) is not None:
-        fields = expire(status, due, LIMITS)
+    while (due := next_history_expiry(status, LIMITS)) is not None:
+        fields = expire_history(status, due, LIMITS)
         assert fields
         status = patched(status, fields)
-        assert expire(status, due, LIMITS) == {}
+        assert expire_history(status, due, LIMITS) == {}
         seen += 1
     assert seen == 3
     assert not status.recent_transitions
 
 
 def test_a_slot_without_history_has_nothing_to_expire():
-    assert next_expiry(SlotStatus(), LIMITS) is None
-    assert expire(SlotStatus(), NOON, LIMITS) == {}
+    assert next_history_expiry(SlotStatus(), LIMITS) is None
+    assert expire_history(SlotStatus(), NOON, LIMITS) == {}
 
 
 steps = st.lists(st.tuples(st.sampled_from(SlotPhase), st.integers(-600, 40_000)), max_size=60)
@@ -185,7 +185,7 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
 @pytest.mark.parametrize(("age", "kept"), [(86399, 1), (86400, 0), (86401, 0)])
 def test_entries_are_dropped_at_24_hours_by_expiry_and_by_the_next_phase_change(age, kept):
     status, now = after(SlotStatus(phase=P.OFF), P.BOOTING), NOON + timedelta(seconds=age)
-    expired, changed = patched(status, expire(status, now, LIMITS)), after(status, P.READY, at=now)
+    expired, changed = patched(status, expire_history(status, now, LIMITS)), after(status, P.READY, at=now)
     assert [entry.to for entry in expired.recent_transitions] == [P.BOOTING] * kept
     assert [entry.to for entry in changed.recent_transitions] == [P.BOOTING] * kept + [P.READY]
     for found in (expired, changed):

@@ -8,7 +8,13 @@ from hypothesis import strategies as st
 
 from homelab_api import names
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.phase import ClaimFact, claim_fact, contested, extra_claims, owning_claim
+from homelab_autoscaler.phase import (
+    ClaimInput,
+    find_owning_claim,
+    has_duplicate_claims,
+    owning_claim_input,
+    superseded_claims,
+)
 
 START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
 
@@ -49,26 +55,26 @@ def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
     ],
 )
 def test_the_owner_is_the_newest_that_wants_then_the_withdrawn_then_the_ended(claims, owner):
-    found = owning_claim(claims)
+    found = find_owning_claim(claims)
     assert (found.uid if found else None) == owner
-    assert claim_fact(claims) == (ClaimFact.of(found) if found else None)
+    assert owning_claim_input(claims) == (ClaimInput.from_claim(found) if found else None)
 
 
 def test_every_other_live_claim_is_extra_and_ended_ones_are_not():
     claims = [claim("a", age=60), claim("b", "booting", age=30), claim("c", "failed"), claim("d", age=10, marked=True)]
-    assert owning_claim(claims).uid == "b"
-    assert [extra.uid for extra in extra_claims(claims)] == ["a", "d"]
-    assert contested(claims)
+    assert find_owning_claim(claims).uid == "b"
+    assert [extra.uid for extra in superseded_claims(claims)] == ["a", "d"]
+    assert has_duplicate_claims(claims)
 
 
 def test_one_live_claim_contests_nothing():
     claims = [claim("a", "failed"), claim("b", "ready"), claim("c", "completed", committed=True)]
-    assert not contested(claims)
-    assert extra_claims(claims) == []
+    assert not has_duplicate_claims(claims)
+    assert superseded_claims(claims) == []
 
 
 def test_an_ended_claim_that_is_being_deleted_counts_as_ended():
-    assert ClaimFact.of(claim("a", "completed", marked=True)).kind == "terminal"
+    assert ClaimInput.from_claim(claim("a", "completed", marked=True)).kind == "terminal"
 
 
 some_claims = st.lists(
@@ -89,12 +95,12 @@ some_claims = st.lists(
 @given(some_claims, st.randoms())
 def test_every_observer_finds_the_same_owner_in_whatever_order_it_reads(claims, random):
     shuffled = random.sample(claims, len(claims))
-    assert owning_claim(claims) == owning_claim(shuffled)
+    assert find_owning_claim(claims) == find_owning_claim(shuffled)
 
 
 @given(some_claims)
 def test_superseding_the_extras_leaves_one_live_claim(claims):
-    extras = extra_claims(claims)
-    left = [entry for entry in claims if entry.live and entry not in extras]
+    extras = superseded_claims(claims)
+    left = [entry for entry in claims if entry.active and entry not in extras]
     assert len(left) <= 1
-    assert contested(claims) == bool(extras)
+    assert has_duplicate_claims(claims) == bool(extras)

@@ -5,7 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode, Taint
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.phase import cordon_is_ours, power, unusable, usable
+from homelab_autoscaler.phase import is_cordoned_by_operator, is_usable, observed_power, unusable_reason
 
 OWN = {"key": "node.kubernetes.io/network-unavailable", "effect": "NoSchedule"}
 CILIUM = Taint(key="node.cilium.io/agent-not-ready", effect="NoExecute")
@@ -42,13 +42,13 @@ def node(ready="True", *, taints=(), cordoned=False, ours=False, reason="Kubelet
     ],
 )
 def test_a_machine_is_on_iff_its_nodes_ready_condition_is_true(value, expected):
-    assert power(value) is expected
+    assert observed_power(value) is expected
 
 
 @pytest.mark.requirement("STATE-50")
 def test_a_ready_node_without_marks_is_usable():
-    assert unusable(node(), [CILIUM]) is None
-    assert usable(node(), [CILIUM])
+    assert unusable_reason(node(), [CILIUM]) is None
+    assert is_usable(node(), [CILIUM])
 
 
 @pytest.mark.requirement("CLAIM-18", "STATE-50")
@@ -70,8 +70,8 @@ def test_a_ready_node_without_marks_is_usable():
     ],
 )
 def test_what_makes_a_node_unusable_is_said_in_words(value, says):
-    assert says in unusable(value, [CILIUM])
-    assert not usable(value, [CILIUM])
+    assert says in unusable_reason(value, [CILIUM])
+    assert not is_usable(value, [CILIUM])
 
 
 @pytest.mark.requirement("STATE-47")
@@ -87,42 +87,44 @@ def test_what_makes_a_node_unusable_is_said_in_words(value, says):
 )
 @pytest.mark.parametrize("declared", [[], [CILIUM]])
 def test_a_ready_node_from_which_kubernetes_itself_keeps_pods_away_is_not_usable(key, effect, declared):
-    assert f"{key}:{effect}" in unusable(node(taints=[{"key": key, "effect": effect, "value": "true"}]), declared)
+    assert f"{key}:{effect}" in unusable_reason(
+        node(taints=[{"key": key, "effect": effect, "value": "true"}]), declared
+    )
 
 
 @pytest.mark.parametrize("what", ["memory-pressure", "disk-pressure", "pid-pressure", "out-of-service"])
 def test_a_node_under_pressure_is_usable_else_a_fresh_one_that_unpacks_images_would_fail_its_boot(what):
-    assert usable(node(taints=[{"key": f"node.kubernetes.io/{what}", "effect": "NoSchedule"}]), [CILIUM])
+    assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{what}", "effect": "NoSchedule"}]), [CILIUM])
 
 
 def test_the_gate_disregards_a_taint_of_kubernetes_that_it_takes_away_itself_and_no_readiness_taint():
     taint = Taint(key="node.cloudprovider.kubernetes.io/uninitialized", effect="NoSchedule")
     tainted = node(taints=[taint.to_json() | {"value": "true"}])
-    assert unusable(tainted, [], lifted=[taint]) is None
-    assert unusable(tainted, [], lifted=[taint.model_copy(update={"effect": "NoExecute"})]) is not None
-    assert unusable(node(taints=[CILIUM.to_json()]), [CILIUM], lifted=[CILIUM]) is not None
+    assert unusable_reason(tainted, [], ignored_taints=[taint]) is None
+    assert unusable_reason(tainted, [], ignored_taints=[taint.model_copy(update={"effect": "NoExecute"})]) is not None
+    assert unusable_reason(node(taints=[CILIUM.to_json()]), [CILIUM], ignored_taints=[CILIUM]) is not None
 
 
 @pytest.mark.requirement("STATE-50")
 def test_only_the_pools_readiness_taints_count():
     other = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
-    assert usable(node(taints=[other, {"key": "gpu", "effect": "NoSchedule"}]), [CILIUM])
-    assert usable(node(taints=[CILIUM.to_json()]), [])
+    assert is_usable(node(taints=[other, {"key": "gpu", "effect": "NoSchedule"}]), [CILIUM])
+    assert is_usable(node(taints=[CILIUM.to_json()]), [])
 
 
 @pytest.mark.requirement("CLAIM-67")
 def test_the_gate_disregards_our_own_cordon_and_never_a_foreign_one():
-    assert unusable(node(cordoned=True, ours=True), [], ignore_own_cordon=True) is None
-    assert "someone else" in unusable(node(cordoned=True), [], ignore_own_cordon=True)
-    assert unusable(node("False", cordoned=True, ours=True), [], ignore_own_cordon=True) is not None
+    assert unusable_reason(node(cordoned=True, ours=True), [], ignore_own_cordon=True) is None
+    assert "someone else" in unusable_reason(node(cordoned=True), [], ignore_own_cordon=True)
+    assert unusable_reason(node("False", cordoned=True, ours=True), [], ignore_own_cordon=True) is not None
 
 
 def test_a_cordon_is_ours_only_while_it_is_a_cordon_and_carries_our_mark():
-    assert cordon_is_ours(node(cordoned=True, ours=True))
-    assert not cordon_is_ours(node(cordoned=True))
-    assert not cordon_is_ours(node(ours=True))
+    assert is_cordoned_by_operator(node(cordoned=True, ours=True))
+    assert not is_cordoned_by_operator(node(cordoned=True))
+    assert not is_cordoned_by_operator(node(ours=True))
 
 
 @pytest.mark.parametrize(("finalizers", "listed"), [("ab", "a, b"), ("abc", "a, b, c"), ("abcd", "a, b, c and 1 more")])
 def test_message_for_a_terminating_node_lists_at_most_three_finalizers(finalizers, listed):
-    assert unusable(node(going=finalizers), []) == f"node n1 is being deleted: it waits for finalizers {listed}"
+    assert unusable_reason(node(going=finalizers), []) == f"node n1 is being deleted: it waits for finalizers {listed}"

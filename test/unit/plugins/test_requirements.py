@@ -4,13 +4,13 @@ import re
 from collections import Counter
 
 import pytest
-from requirement_marker import ROOT, documented, marked
+from requirement_marker import ROOT, documented_ids, files_by_requirement
 
 TEST_NAME = re.compile(r"\b(?:test_\w+|Test[A-Z]\w+)")
 
 
 def test_every_requirement_has_a_test_and_every_marker_has_a_requirement():
-    ids, files = Counter(documented()), marked()
+    ids, files = Counter(documented_ids()), files_by_requirement()
     assert ids, "no table under docs/ has an ID column"
     assert [one for one, count in ids.items() if count > 1] == [], "these IDs are used twice: renumber the new rows"
     assert sorted(ids.keys() - files.keys()) == [], "these requirements have no test: add pytest.mark.requirement"

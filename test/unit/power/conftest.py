@@ -1,12 +1,12 @@
-"""A device that does as a test says, on time that passes when somebody waits."""
+"""A scriptable fake driver on virtual time."""
 
 import pytest
 
-from homelab_autoscaler.power.driver import ConnectError, Driver, Says, StoppedError, Tools
+from homelab_autoscaler.power.driver import ConnectError, Driver, DriverContext, PowerState, StoppedError
 
 
-class Time:
-    """A clock that a waiting driver moves; `end_at` is when the Job is asked to end."""
+class VirtualClock:
+    """A virtual clock that advances on each wait. The Job is asked to terminate at `end_at`."""
 
     def __init__(self):
         self.now = 0.0
@@ -21,19 +21,19 @@ class Time:
             raise StoppedError
 
 
-class Device(Driver):
-    """A machine behind a device; commands are kept with their time.
+class FakeDriver(Driver):
+    """A fake driver that records each command with its time.
 
     Attributes:
-        follows: seconds until the machine follows a command, by command; None: never.
-        errors: what a command or a read raises, by name; a list is used up.
-        told: what it says first, before it says what is true.
-        draws: watts while the machine runs; None: no meter. Off it draws two, behind an open relay nothing.
-        runs: for a relay, whether the machine behind it runs; None: as the relay.
+        follows: Seconds until each command takes effect. None means never.
+        errors: The error that each command or read raises. A list is consumed one entry per call.
+        told: States that `read` returns before it returns the real state.
+        draws: Watts while the machine runs, or None for no meter. Standby draws 2, an open relay 0.
+        runs: For a relay, whether the machine is running. None follows the relay.
     """
 
-    def __init__(self, power=Says.OFF):
-        super().__init__(None, Tools((), Time()))
+    def __init__(self, power=PowerState.OFF):
+        super().__init__(None, DriverContext((), VirtualClock()))
         self.power = power
         self.ledger = []
         self.follows = {"on": 2.0, "off": 2.0, "cut": 0.0}
@@ -45,7 +45,7 @@ class Device(Driver):
 
     @property
     def time(self):
-        return self.tools.clock
+        return self.context.clock
 
     def read(self):
         self._fail("read")
@@ -53,14 +53,14 @@ class Device(Driver):
             self.power, self._next = self._next[1], None
         return self.told.pop(0) if self.told else self.power
 
-    def switch_on(self):
-        self._take("on", Says.ON)
+    def power_on(self):
+        self._take("on", PowerState.ON)
 
-    def switch_off(self):
-        self._take("off", Says.OFF)
+    def power_off(self):
+        self._take("off", PowerState.OFF)
 
-    def cut(self):
-        self._take("cut", Says.OFF)
+    def force_off(self):
+        self._take("cut", PowerState.OFF)
 
     def watts(self):
         self._fail("watts")
@@ -68,7 +68,7 @@ class Device(Driver):
             return None
         if callable(self.draws):
             return self.draws(self.time.now)
-        if self.read() is Says.OFF:
+        if self.read() is PowerState.OFF:
             return 0.0
         return self.draws if self.runs is not False else 2.0
 
@@ -78,8 +78,8 @@ class Device(Driver):
         after = self.follows[command]
         self._next = None if after is None else (self.time.now + after, power)
 
-    def _fail(self, what):
-        errors = self.errors.get(what)
+    def _fail(self, operation):
+        errors = self.errors.get(operation)
         error = (errors.pop(0) if errors else None) if isinstance(errors, list) else errors
         if error is not None:
             raise error
@@ -90,9 +90,9 @@ class Device(Driver):
 
 @pytest.fixture
 def device():
-    return Device()
+    return FakeDriver()
 
 
 @pytest.fixture
-def silent():
+def connect_error():
     return ConnectError("does not answer")

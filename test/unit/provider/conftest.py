@@ -1,4 +1,4 @@
-"""A pool over the memory store: the index hears of every change at once, or not at all when `deaf`."""
+"""A pool backed by a `MemoryStore`. Changes reach the index immediately unless `watch_paused` is set."""
 
 from __future__ import annotations
 
@@ -10,40 +10,42 @@ import pytest
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
-from homelab_autoscaler.provider.index import PoolIndex
-from homelab_autoscaler.provider.pool import NodeRef, Pool
 from homelab_autoscaler.provider.scale import Scaler
+from homelab_autoscaler.provider.state.index import PoolIndex
+from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
 
 GROUP = "lab"
 
 
 @dataclass
-class World:
+class ProviderEnvironment:
+    """The provider's state and scaler, with helpers to create objects."""
+
     store: object
     index: PoolIndex
-    pool: Pool
+    pool: PoolState
     scaler: Scaler
     clock: object
     slot_of: object
     claim_of: object
     job_of: object
-    deaf: bool = False
-    missed: list = field(default_factory=list)
+    watch_paused: bool = False
+    delayed_events: list = field(default_factory=list)
 
-    def hear(self, kind, obj):
-        if self.deaf:
-            self.missed.append((kind, obj))
+    def on_event(self, kind, obj):
+        if self.watch_paused:
+            self.delayed_events.append((kind, obj))
         elif kind == "DELETED":
             self.index.remove(obj)
         else:
             self.index.put(obj)
 
-    def catch_up(self):
-        """The watch delivers what it held back, in order."""
-        self.deaf = False
-        for kind, obj in self.missed:
-            self.hear(kind, obj)
-        self.missed.clear()
+    def resume_watch(self):
+        """Resume the watch and deliver the delayed events in order."""
+        self.watch_paused = False
+        for kind, obj in self.delayed_events:
+            self.on_event(kind, obj)
+        self.delayed_events.clear()
 
     def group(self, name=GROUP, **spec):
         spec.setdefault("nodeReadinessTaints", [])
@@ -55,8 +57,8 @@ class World:
     def slots(self, count, group=GROUP):
         return [self.slot(f"{group}-{number}", group) for number in range(count)]
 
-    def claim(self, slot, **how):
-        return self.store.put(self.claim_of(slot, **how))
+    def claim(self, slot, **fields):
+        return self.store.put(self.claim_of(slot, **fields))
 
     def node(self, name, *, ready="True", provider_id="", taints=(), created=None, reason="", labels=None, **status):
         conditions = [{"type": "Ready", "status": ready, "reason": reason}]
@@ -67,23 +69,23 @@ class World:
         }
         return self.store.put(CoreNode.from_json(body))
 
-    def hold(self, slot):
+    def reclaim(self, slot):
         body = {"metadata": {"name": slot.name, "namespace": "pool"}, "spec": {"slotRef": {"name": slot.name}}}
         return self.store.put(NodeReclaim.from_json(body))
 
     def schedule(self, slot, *, opens, closes, **spec):
-        """A ScheduledMachine of the slot, open between two times of each day, like `22:30`, in UTC."""
+        """Create a ScheduledMachine for the slot with a daily window. Times are in UTC, for example `22:30`."""
         spec |= {"slotRef": {"name": slot.name}, "schedule": {"windows": [{"from": opens, "to": closes}]}}
         body = {"metadata": {"name": f"hours-of-{slot.name}", "namespace": "pool"}, "spec": spec}
         return self.store.put(ScheduledMachine.from_json(body))
 
-    def job(self, slot, kind, **how):
-        return self.store.put(self.job_of(slot, kind, **how))
+    def job(self, slot, kind, **fields):
+        return self.store.put(self.job_of(slot, kind, **fields))
 
     def claims(self):
         return {claim.slot_name: claim for claim in self.store.all(NodeClaim)}
 
-    def wanted(self):
+    def requested_slots(self):
         return sorted(claim.slot_name for claim in self.store.all(NodeClaim) if claim.wants_machine)
 
     def target(self, group=GROUP):
@@ -92,18 +94,21 @@ class World:
     def instances(self, group=GROUP):
         return {instance.id: instance for instance in self.pool.view(group).instances}
 
-    def fake(self, instance_id, reason=""):
-        notes = {"k8s.io/cluster-autoscaler/fake-node-reason": reason} if reason else {}
-        return NodeRef(instance_id, instance_id, notes)
+    def fake_node(self, instance_id, reason=""):
+        """Return the autoscaler's fake node for an instance without a Node object."""
+        annotations = {"k8s.io/cluster-autoscaler/fake-node-reason": reason} if reason else {}
+        return NodeRef(instance_id, instance_id, annotations)
 
     def later(self, seconds):
         return self.clock.now() + timedelta(seconds=seconds)
 
 
 @pytest.fixture
-def world(store, clock, settings, slot_of, claim_of, job_of):
+def env(store, clock, settings, slot_of, claim_of, job_of):
     index = PoolIndex()
-    pool = Pool(index, clock, settings, "pool")
-    world = World(store, index, pool, Scaler(store, pool, clock, settings), clock, slot_of, claim_of, job_of)
-    store.listeners.append(world.hear)
-    return world
+    pool = PoolState(index, clock, settings, "pool")
+    environment = ProviderEnvironment(
+        store, index, pool, Scaler(store, pool, clock, settings), clock, slot_of, claim_of, job_of
+    )
+    store.listeners.append(environment.on_event)
+    return environment

@@ -22,10 +22,10 @@ def secret(store, role):
     return store.get(Secret, f"grpc-{role}", SYSTEM)
 
 
-def test_the_first_load_makes_an_authority_a_server_and_a_client_certificate(source, store, clock):
-    material = source.load()
+def test_first_load_creates_ca_server_and_client_secrets(source, store, clock):
+    bundle = source.load()
     assert sorted(entry.name for entry in store.all(Secret)) == ["grpc-ca", "grpc-client", "grpc-server"]
-    server = material.server
+    server = bundle.server
     assert server.names() >= {
         "grpc",
         f"grpc.{SYSTEM}",
@@ -36,27 +36,27 @@ def test_the_first_load_makes_an_authority_a_server_and_a_client_certificate(sou
         "provider.lab.example",
     }
     assert server.not_after == clock.now() + SERVER_LIFETIME
-    assert set(material.expiry) == {"ca", "server", "client"}
+    assert set(bundle.expiry) == {"ca", "server", "client"}
     for role in ("ca", "server", "client"):
         assert sorted(secret(store, role).data) == ["ca.crt", "tls.crt", "tls.key"]
 
 
-def test_the_client_certificate_names_the_autoscaler_and_lives_long(source, store, clock):
+def test_client_certificate_has_the_autoscaler_name_and_a_long_lifetime(source, store, clock):
     source.load()
     found = secret(store, "client")
-    certificate = KeyPair(found.entry("tls.crt"), found.entry("tls.key"))
+    certificate = KeyPair(found.decode_entry("tls.crt"), found.decode_entry("tls.key"))
     assert certificate.common_name == CLIENT_NAME
     assert certificate.not_after > clock.now() + timedelta(days=3600)
 
 
-def test_a_second_load_changes_nothing(source, store):
+def test_second_load_makes_no_writes(source, store):
     first = source.load()
     writes = list(store.writes)
     assert source.load() == first
     assert store.writes == writes
 
 
-def test_the_servers_certificate_is_renewed_when_two_thirds_of_its_life_are_over(source, store, clock):
+def test_server_certificate_is_renewed_after_two_thirds_of_its_lifetime(source, store, clock):
     first = source.load()
     clock.step(SERVER_LIFETIME.total_seconds() * 0.6)
     assert source.load().server == first.server
@@ -68,7 +68,7 @@ def test_the_servers_certificate_is_renewed_when_two_thirds_of_its_life_are_over
     assert renewed.expiry["client"] == first.expiry["client"]
 
 
-def test_a_further_host_makes_a_new_server_certificate(source, store, clock):
+def test_additional_host_causes_a_new_server_certificate(source, store, clock):
     first = source.load()
     other = MutualTlsSecrets(store, clock, SYSTEM, "grpc", ("other.example",), client_name=CLIENT_NAME)
     assert "other.example" in other.load().server.names()
@@ -76,37 +76,37 @@ def test_a_further_host_makes_a_new_server_certificate(source, store, clock):
 
 
 @pytest.mark.requirement("OPS-4")
-def test_deleting_the_authority_makes_everything_new(source, store):
+def test_deleting_the_ca_secret_replaces_all_certificates(source, store):
     first = source.load()
     store.erase(secret(store, "ca"))
     second = source.load()
     assert second.client_ca != first.client_ca
-    root = KeyPair(secret(store, "ca").entry("tls.crt"), secret(store, "ca").entry("tls.key"))
+    root = KeyPair(secret(store, "ca").decode_entry("tls.crt"), secret(store, "ca").decode_entry("tls.key"))
     for role in ("server", "client"):
         found = secret(store, role)
-        assert KeyPair(found.entry("tls.crt"), found.entry("tls.key")).is_signed_by(root)
-        assert found.entry("ca.crt") == second.client_ca
+        assert KeyPair(found.decode_entry("tls.crt"), found.decode_entry("tls.key")).is_signed_by(root)
+        assert found.decode_entry("ca.crt") == second.client_ca
 
 
-def test_two_managers_that_start_at_once_use_one_authority(source, store, clock):
-    rival = MutualTlsSecrets(store, clock, SYSTEM, "grpc", client_name=CLIENT_NAME)
+def test_replicas_that_start_concurrently_use_the_same_ca(source, store, clock):
+    other_replica = MutualTlsSecrets(store, clock, SYSTEM, "grpc", client_name=CLIENT_NAME)
     found = []
-    store.faults.append(Fault(verb="create", kind=Secret, meanwhile=lambda: found.append(rival.load())))
+    store.faults.append(Fault(verb="create", kind=Secret, before=lambda: found.append(other_replica.load())))
     assert source.load().client_ca == found[0].client_ca
 
 
-def test_a_reply_lost_after_the_create_is_read_back(source, store):
+def test_secret_is_read_back_after_a_lost_create_reply(source, store):
     store.faults.append(Fault(TransportError("reset"), verb="create", kind=Secret, committed=True))
     assert source.load() == source.load()
 
 
-def test_a_missing_right_is_passed_on(source, store):
+def test_missing_permission_is_raised(source, store):
     store.faults.append(Fault(ForbiddenError("secrets is forbidden", status=403), verb="get", kind=Secret))
     with pytest.raises(ForbiddenError):
         source.load()
 
 
-def test_an_authority_secret_that_cannot_be_used_is_named_and_not_overwritten(source, store):
+def test_unusable_ca_secret_is_reported_and_not_overwritten(source, store):
     body = Secret(metadata=ObjectMeta(name="grpc-ca", namespace=SYSTEM), data=Secret.encode({"tls.crt": b"no"}))
     store.put(body)
     with pytest.raises(
@@ -114,10 +114,10 @@ def test_an_authority_secret_that_cannot_be_used_is_named_and_not_overwritten(so
     ) as caught:
         source.load()
     assert "delete it" in str(caught.value)
-    assert secret(store, "ca").entry("tls.crt") == b"no"
+    assert secret(store, "ca").decode_entry("tls.crt") == b"no"
 
 
-def test_an_authority_whose_key_is_anothers_is_named(source, store, clock):
+def test_ca_with_a_mismatched_key_is_reported(source, store, clock):
     source.load()
     other = MutualTlsSecrets(store, clock, SYSTEM, "other", client_name=CLIENT_NAME)
     other.load()
@@ -128,20 +128,20 @@ def test_an_authority_whose_key_is_anothers_is_named(source, store, clock):
 
 
 @pytest.mark.requirement("OPS-4")
-def test_an_authority_that_has_ended_is_named_with_what_to_do(source, clock):
+def test_expired_ca_is_reported_with_a_fix(source, clock):
     source.load()
     clock.step(timedelta(days=3651).total_seconds())
     with pytest.raises(CertificateError, match=r"ended on .*delete the Secret"):
         source.load()
 
 
-def test_a_broken_server_certificate_is_made_anew(source, store):
+def test_malformed_server_certificate_is_replaced(source, store):
     source.load()
     store.change(secret(store, "server"), {"data": Secret.encode({"tls.crt": b"broken"})})
     assert source.load().server.parse()
 
 
-def test_near_the_authoritys_end_nothing_is_renewed_over_and_over(source, store, clock):
+def test_certificates_are_not_renewed_repeatedly_when_the_ca_is_about_to_expire(source, store, clock):
     source.load()
     clock.step(timedelta(days=3640).total_seconds())
     source.load()
@@ -150,7 +150,7 @@ def test_near_the_authoritys_end_nothing_is_renewed_over_and_over(source, store,
     assert store.writes == writes
 
 
-def test_files_are_read_again_when_they_change(tmp_path, source):
+def test_files_are_read_again_on_each_load(tmp_path, source):
     first = source.load()
     names = ("tls.crt", "tls.key", "ca.crt")
     paths = [tmp_path / name for name in names]
@@ -163,14 +163,14 @@ def test_files_are_read_again_when_they_change(tmp_path, source):
         files.load()
 
 
-def test_a_secret_entry_that_is_not_base64_is_named():
+def test_secret_entry_with_invalid_base64_is_named_in_the_error():
     broken = Secret(metadata=ObjectMeta(name="s", namespace="n"), data={"tls.crt": "%%%"})
     with pytest.raises(ValueError, match=r'entry "tls\.crt" of Secret n/s is not base64'):
-        broken.entry("tls.crt")
+        broken.decode_entry("tls.crt")
 
 
 @pytest.mark.requirement("OPS-4")
-def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler_keeps_its_own(source, store, clock):
+def test_two_years_of_downtime_renew_only_the_server_certificate(source, store, clock):
     first, client = source.load(), secret(store, "client").data
     clock.step(timedelta(days=730).total_seconds())
     second = source.load()
@@ -179,15 +179,15 @@ def test_after_two_years_off_the_server_has_a_new_certificate_and_the_autoscaler
 
 
 @pytest.mark.requirement("OPS-4")
-def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(source, clock):
+def test_not_yet_valid_certificate_is_replaced_unless_the_ca_is_not_yet_valid(source, clock):
     source.load()
     clock.step(timedelta(days=300).total_seconds())
     source.load()
     clock.step(timedelta(days=-299).total_seconds())
-    mended = source.load().server
-    assert mended.not_before <= clock.now()
+    reissued = source.load().server
+    assert reissued.not_before <= clock.now()
     clock.step(timedelta(days=-1000).total_seconds())
-    assert source.load().server == mended
+    assert source.load().server == reissued
 
 
 def test_ipv6_host_in_long_form_does_not_cause_repeated_renewals(store, clock):
@@ -204,5 +204,5 @@ def test_replicas_that_renew_concurrently_use_the_same_certificate(source, store
     source.load()
     clock.step(SERVER_LIFETIME.total_seconds() * 0.7)
     other = []
-    store.faults.append(Fault(verb="patch", kind=Secret, meanwhile=lambda: other.append(source.load())))
+    store.faults.append(Fault(verb="patch", kind=Secret, before=lambda: other.append(source.load())))
     assert source.load() == other[0]

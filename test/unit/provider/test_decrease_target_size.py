@@ -3,19 +3,19 @@ from memory_store import Fault
 
 from homelab_api import names
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.names import placeholder_id
-from homelab_autoscaler.provider.failure import CallError, Cause
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.runtime.errors import TransportError
 
 
-def refusal(world, delta):
+def decrease_error(world, delta):
     with pytest.raises(CallError) as caught:
         world.scaler.decrease("lab", delta)
     return caught.value
 
 
 def populate(world, *phases):
-    """One slot per phase; `ready` ones with a node."""
+    """Create one slot and claim per phase. Ready claims also get a node."""
     world.group()
     claims = {}
     for number, (slot, phase) in enumerate(zip(world.slots(len(phases)), phases, strict=True)):
@@ -26,138 +26,138 @@ def populate(world, *phases):
 
 
 @pytest.mark.parametrize("delta", [0, 1])
-def test_a_delta_that_is_not_negative_is_refused(world, delta):
-    populate(world, "pending")
-    assert refusal(world, delta).cause is Cause.INVALID_ARGUMENT
+def test_non_negative_delta_is_rejected(env, delta):
+    populate(env, "pending")
+    assert decrease_error(env, delta).cause is ErrorCode.INVALID_ARGUMENT
 
 
 @pytest.mark.requirement("CLAIM-202", "STATE-69")
-def test_pending_claims_go_first_and_the_youngest_of_them(world):
-    populate(world, "pending", "pending", "booting")
-    world.scaler.decrease("lab", -1)
-    assert world.wanted() == ["lab-0", "lab-2"]
-    assert world.target() == 2
+def test_newest_pending_claim_is_cancelled_first(env):
+    populate(env, "pending", "pending", "booting")
+    env.scaler.decrease("lab", -1)
+    assert env.requested_slots() == ["lab-0", "lab-2"]
+    assert env.target() == 2
 
 
 @pytest.mark.requirement("CLAIM-202", "STATE-69")
-def test_boots_without_a_node_are_reversed_when_no_pending_claim_is_left(world):
-    populate(world, "ready", "pending", "booting")
-    world.scaler.decrease("lab", -2)
-    assert world.wanted() == ["lab-0"]
-    reversed_boot = world.claims()["lab-2"]
-    assert reversed_boot.marked
+def test_booting_claim_without_a_node_is_cancelled_after_pending_claims(env):
+    populate(env, "ready", "pending", "booting")
+    env.scaler.decrease("lab", -2)
+    assert env.requested_slots() == ["lab-0"]
+    reversed_boot = env.claims()["lab-2"]
+    assert reversed_boot.deleting
     assert reversed_boot.metadata.annotations[names.ANNOTATION_END_REASON] == "CancelledByDecreaseTargetSize"
 
 
 @pytest.mark.requirement("FAULT-88")
-def test_the_negated_sum_of_a_timed_out_scale_up_releases_only_what_is_missing(world):
-    # Three were asked for, two are up: the autoscaler (1.36 and later) sends -3.
-    populate(world, "ready", "ready", "booting")
-    world.scaler.decrease("lab", -3)
-    assert world.wanted() == ["lab-0", "lab-1"]
-    assert world.target() == 2
+def test_full_delta_of_a_timed_out_scale_up_cancels_only_unregistered_claims(env):
+    # Three machines were requested and two are up. Cluster Autoscaler 1.36 and later sends -3.
+    populate(env, "ready", "ready", "booting")
+    env.scaler.decrease("lab", -3)
+    assert env.requested_slots() == ["lab-0", "lab-1"]
+    assert env.target() == 2
 
 
 @pytest.mark.requirement("CLAIM-202")
-def test_with_nothing_to_release_the_call_is_refused_and_nothing_changes(world):
-    populate(world, "ready", "ready")
-    error = refusal(world, -1)
-    assert error.cause is Cause.FAILED_PRECONDITION
+def test_call_is_rejected_when_no_claim_can_be_cancelled(env):
+    populate(env, "ready", "ready")
+    error = decrease_error(env, -1)
+    assert error.cause is ErrorCode.FAILED_PRECONDITION
     assert '"lab"' in error.text
-    assert world.target() == 2
+    assert env.target() == 2
 
 
 @pytest.mark.requirement("CLAIM-202", "STATE-69", "FAULT-88")
-def test_a_booting_claim_whose_node_has_registered_is_never_touched(world):
-    populate(world, "booting")
-    world.node("lab-0", ready="False", created=world.later(60))
-    assert refusal(world, -1).cause is Cause.FAILED_PRECONDITION
-    assert world.target() == 1
+def test_booting_claim_with_a_registered_node_is_kept(env):
+    populate(env, "booting")
+    env.node("lab-0", ready="False", created=env.later(60))
+    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert env.target() == 1
 
 
 @pytest.mark.requirement("CLAIM-202")
-def test_a_node_that_registers_just_now_saves_its_claim_though_no_watch_has_shown_it(world):
-    populate(world, "booting")
-    world.deaf = True
-    world.node("lab-0", ready="False", created=world.later(60))
-    assert refusal(world, -1).cause is Cause.FAILED_PRECONDITION
-    assert world.target() == 1
+def test_claim_is_kept_when_its_node_registers_before_the_watch_event(env):
+    populate(env, "booting")
+    env.watch_paused = True
+    env.node("lab-0", ready="False", created=env.later(60))
+    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert env.target() == 1
 
 
-def test_a_node_left_by_an_earlier_boot_does_not_save_a_claim(world):
-    populate(world, "booting")
-    world.node("lab-0", ready="Unknown", created=world.later(-3600))
-    world.scaler.decrease("lab", -1)
-    assert world.target() == 0
+def test_node_from_an_earlier_boot_does_not_protect_a_claim(env):
+    populate(env, "booting")
+    env.node("lab-0", ready="Unknown", created=env.later(-3600))
+    env.scaler.decrease("lab", -1)
+    assert env.target() == 0
 
 
-def test_a_pending_claim_on_a_machine_that_is_on_is_kept(world):
-    populate(world, "pending")
-    world.node("lab-0", created=world.later(-3600))
-    assert refusal(world, -1).cause is Cause.FAILED_PRECONDITION
+def test_pending_claim_of_a_running_machine_is_kept(env):
+    populate(env, "pending")
+    env.node("lab-0", created=env.later(-3600))
+    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
 
 
 @pytest.mark.requirement("FAULT-88")
-def test_a_pending_claim_whose_boot_begins_meanwhile_is_reversed_instead(world):
-    claims = populate(world, "pending")
+def test_pending_claim_that_starts_booting_concurrently_is_still_cancelled(env):
+    claims = populate(env, "pending")
     boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}
-    world.store.faults.append(Fault(verb="patch", meanwhile=lambda: world.store.change(claims["lab-0"], boot)))
-    world.scaler.decrease("lab", -1)
-    assert world.claims()["lab-0"].marked
-    assert world.target() == 0
+    env.store.faults.append(Fault(verb="patch", before=lambda: env.store.change(claims["lab-0"], boot)))
+    env.scaler.decrease("lab", -1)
+    assert env.claims()["lab-0"].deleting
+    assert env.target() == 0
 
 
-def test_requests_of_people_and_schedules_are_kept_while_the_autoscaler_has_its_own(world):
-    world.group()
-    manual, own = world.slots(2)
-    world.claim(manual, call="Manual", created=world.later(60))
-    world.claim(own)
-    world.scaler.decrease("lab", -2)
-    assert world.wanted() == ["lab-0"]
+def test_manual_claim_is_kept_when_an_autoscaler_claim_can_be_cancelled(env):
+    env.group()
+    manual, own = env.slots(2)
+    env.claim(manual, call="Manual", created=env.later(60))
+    env.claim(own)
+    env.scaler.decrease("lab", -2)
+    assert env.requested_slots() == ["lab-0"]
 
 
-def test_requests_of_people_go_only_if_the_autoscaler_would_stall_otherwise(world):
-    world.group()
-    (manual,) = world.slots(1)
-    world.claim(manual, call="Manual")
-    world.scaler.decrease("lab", -1)
-    assert world.wanted() == []
+def test_manual_claim_is_cancelled_when_the_autoscaler_has_no_claim(env):
+    env.group()
+    (manual,) = env.slots(1)
+    env.claim(manual, call="Manual")
+    env.scaler.decrease("lab", -1)
+    assert env.requested_slots() == []
 
 
-def test_a_delete_nodes_that_follows_for_a_released_claim_is_success(world):
-    claims = populate(world, "booting", "pending")
-    world.scaler.decrease("lab", -2)
-    world.scaler.delete("lab", [world.fake(placeholder_id(claim), "unregistered") for claim in claims.values()])
-    assert world.target() == 0
+def test_delete_nodes_succeeds_for_an_already_cancelled_claim(env):
+    claims = populate(env, "booting", "pending")
+    env.scaler.decrease("lab", -2)
+    env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "unregistered") for claim in claims.values()])
+    assert env.target() == 0
 
 
-def test_marked_claims_do_not_count_as_released(world):
-    world.group()
-    slot, other = world.slots(2)
-    world.claim(slot, phase="booting", marked=True)
-    world.claim(other)
-    world.scaler.decrease("lab", -1)
-    assert world.target() == 0
-    assert refusal(world, -1).cause is Cause.FAILED_PRECONDITION
+def test_deleting_claim_does_not_count_as_cancelled(env):
+    env.group()
+    slot, other = env.slots(2)
+    env.claim(slot, phase="booting", marked=True)
+    env.claim(other)
+    env.scaler.decrease("lab", -1)
+    assert env.target() == 0
+    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
 
 
-def test_a_lost_reply_does_not_release_one_more(world):
-    populate(world, "pending", "pending")
-    world.store.faults.append(Fault(TransportError("reset"), verb="delete", committed=True))
-    world.scaler.decrease("lab", -1)
-    assert len(world.store.all(NodeClaim)) == 1
+def test_lost_reply_does_not_cancel_an_extra_claim(env):
+    populate(env, "pending", "pending")
+    env.store.faults.append(Fault(TransportError("reset"), verb="delete", committed=True))
+    env.scaler.decrease("lab", -1)
+    assert len(env.store.all(NodeClaim)) == 1
 
 
-def test_an_api_server_that_does_not_answer_makes_the_call_unavailable(world):
-    populate(world, "pending")
-    world.store.faults.append(Fault(TransportError("refused"), verb="patch", times=99))
-    assert refusal(world, -1).cause is Cause.UNAVAILABLE
+def test_unreachable_api_server_returns_unavailable(env):
+    populate(env, "pending")
+    env.store.faults.append(Fault(TransportError("refused"), verb="patch", times=99))
+    assert decrease_error(env, -1).cause is ErrorCode.UNAVAILABLE
 
 
-def test_the_lower_target_is_seen_before_any_watch_event_arrives(world):
-    populate(world, "pending", "booting")
-    world.deaf = True
-    world.scaler.decrease("lab", -2)
-    assert world.target() == 0
-    world.catch_up()
-    assert world.target() == 0
+def test_target_decreases_before_the_watch_event_arrives(env):
+    populate(env, "pending", "booting")
+    env.watch_paused = True
+    env.scaler.decrease("lab", -2)
+    assert env.target() == 0
+    env.resume_watch()
+    assert env.target() == 0

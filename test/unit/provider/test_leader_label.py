@@ -22,37 +22,37 @@ def leaders(store):
 
 
 @pytest.mark.requirement("CLAIM-206")
-def test_the_leaders_pod_is_the_only_one_with_the_label(pods):
-    LeaderLabel(pods, "a", SYSTEM).claim()
+def test_only_the_leader_pod_has_the_label(pods):
+    LeaderLabel(pods, "a", SYSTEM).acquire()
     assert leaders(pods) == ["a"]
-    LeaderLabel(pods, "b", SYSTEM).claim()
+    LeaderLabel(pods, "b", SYSTEM).acquire()
     assert leaders(pods) == ["b"]
 
 
-def test_other_labels_stay(pods):
+def test_other_labels_are_preserved(pods):
     label = LeaderLabel(pods, "a", SYSTEM)
-    label.claim()
+    label.acquire()
     label.clear()
     assert pods.get(Pod, "a", SYSTEM).metadata.labels == {"app": "manager"}
 
 
-def test_outside_a_pod_nothing_is_asked_or_written(pods, monkeypatch):
+def test_nothing_is_written_outside_a_pod(pods, monkeypatch):
     monkeypatch.delenv("POD_NAME", raising=False)
     label = LeaderLabel.from_environment(pods)
-    label.claim()
+    label.acquire()
     label.clear()
     assert pods.writes == []
 
 
-def test_the_pod_is_the_one_that_the_environment_names(pods, monkeypatch):
+def test_pod_is_taken_from_the_environment(pods, monkeypatch):
     monkeypatch.setenv("POD_NAME", "b")
     monkeypatch.setenv("POD_NAMESPACE", SYSTEM)
-    LeaderLabel.from_environment(pods).claim()
+    LeaderLabel.from_environment(pods).acquire()
     assert leaders(pods) == ["b"]
 
 
 @pytest.mark.parametrize("verb", ["patch", "list"])
-def test_a_missing_right_does_not_keep_the_provider_from_serving(pods, verb):
+def test_missing_permission_does_not_raise(pods, verb):
     pods.faults.append(Fault(ForbiddenError("no", status=403), verb=verb))
-    LeaderLabel(pods, "a", SYSTEM).claim()
+    LeaderLabel(pods, "a", SYSTEM).acquire()
     assert leaders(pods) in ([], ["a"])

@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.provider.options import options, overrides
+from homelab_autoscaler.provider.options import autoscaling_options, has_autoscaling_options
 
 MINUTE = 60 * 10**9
 
@@ -14,7 +14,7 @@ def group(**spec):
 
 
 def old_defaults():
-    """What an autoscaler up to 1.33 sends."""
+    """Return defaults as Cluster Autoscaler 1.33 and earlier sends them."""
     message = pb.NodeGroupAutoscalingOptions(scaleDownUtilizationThreshold=0.6, scaleDownGpuUtilizationThreshold=0.7)
     message.scaleDownUnneededTime.duration = 3 * MINUTE
     message.scaleDownUnreadyTime.duration = 4 * MINUTE
@@ -23,7 +23,7 @@ def old_defaults():
 
 
 def new_defaults():
-    """What an autoscaler from 1.35 on sends."""
+    """Return defaults as Cluster Autoscaler 1.35 and later sends them."""
     message = pb.NodeGroupAutoscalingOptions(scaleDownUtilizationThreshold=0.6, scaleDownGpuUtilizationThreshold=0.7)
     message.scaleDownUnneededDuration.FromTimedelta(timedelta(minutes=3))
     message.scaleDownUnreadyDuration.FromTimedelta(timedelta(minutes=4))
@@ -31,16 +31,16 @@ def new_defaults():
     return message
 
 
-def durations(answer):
-    old = [answer.scaleDownUnneededTime, answer.scaleDownUnreadyTime, answer.MaxNodeProvisionTime]
-    new = [answer.scaleDownUnneededDuration, answer.scaleDownUnreadyDuration, answer.MaxNodeProvisionDuration]
+def durations(result):
+    old = [result.scaleDownUnneededTime, result.scaleDownUnreadyTime, result.MaxNodeProvisionTime]
+    new = [result.scaleDownUnneededDuration, result.scaleDownUnreadyDuration, result.MaxNodeProvisionDuration]
     assert [value.duration / 1e9 for value in old] == [value.ToTimedelta().total_seconds() for value in new]
     return [value.duration / MINUTE for value in old]
 
 
 @pytest.mark.requirement("CLAIM-204", "STATE-81")
-def test_a_group_without_options_leaves_them_to_the_autoscalers_flags():
-    assert not overrides(group(minSize=1, maxSize=3, nodeLabels={"a": "b"}).spec)
+def test_group_without_options_uses_the_autoscaler_flags():
+    assert not has_autoscaling_options(group(minSize=1, maxSize=3, nodeLabels={"a": "b"}).spec)
 
 
 @pytest.mark.parametrize(
@@ -55,27 +55,27 @@ def test_a_group_without_options_leaves_them_to_the_autoscalers_flags():
         {"ignoreDaemonSetsUtilization": False},
     ],
 )
-def test_any_option_makes_the_group_answer(spec):
-    assert overrides(group(**spec).spec)
+def test_any_single_option_counts_as_an_override(spec):
+    assert has_autoscaling_options(group(**spec).spec)
 
 
 @pytest.mark.parametrize("defaults", [old_defaults, new_defaults])
-def test_unset_options_are_the_autoscalers_whichever_form_it_speaks(defaults):
-    answer = options(group(scaleDownUnneededTime="10m"), defaults())
-    assert durations(answer) == [10, 4, 5]
-    assert answer.scaleDownUtilizationThreshold == 0.6
-    assert answer.scaleDownGpuUtilizationThreshold == 0.7
+def test_unset_options_use_the_request_defaults_in_either_format(defaults):
+    result = autoscaling_options(group(scaleDownUnneededTime="10m"), defaults())
+    assert durations(result) == [10, 4, 5]
+    assert result.scaleDownUtilizationThreshold == 0.6
+    assert result.scaleDownGpuUtilizationThreshold == 0.7
 
 
-def test_with_both_forms_the_new_one_counts():
+def test_current_field_takes_precedence_over_the_legacy_field():
     both = new_defaults()
     both.MaxNodeProvisionTime.duration = 99 * MINUTE
-    assert durations(options(group(scaleDownUnneededTime="1m"), both))[2] == 5
+    assert durations(autoscaling_options(group(scaleDownUnneededTime="1m"), both))[2] == 5
 
 
 @pytest.mark.requirement("STATE-81")
 def test_every_option_can_be_set():
-    answer = options(
+    result = autoscaling_options(
         group(
             scaleDownUtilizationThreshold="0.25",
             scaleDownGpuUtilizationThreshold="0.75",
@@ -87,33 +87,33 @@ def test_every_option_can_be_set():
         ),
         new_defaults(),
     )
-    assert durations(answer) == [1, 2, 25]
-    assert (answer.scaleDownUtilizationThreshold, answer.scaleDownGpuUtilizationThreshold) == (0.25, 0.75)
-    assert answer.zeroOrMaxNodeScaling
-    assert answer.ignoreDaemonSetsUtilization
+    assert durations(result) == [1, 2, 25]
+    assert (result.scaleDownUtilizationThreshold, result.scaleDownGpuUtilizationThreshold) == (0.25, 0.75)
+    assert result.zeroOrMaxNodeScaling
+    assert result.ignoreDaemonSetsUtilization
 
 
-def test_a_default_that_is_on_can_be_switched_off():
+def test_group_can_disable_an_option_that_is_enabled_by_default():
     defaults = new_defaults()
     defaults.ignoreDaemonSetsUtilization = True
-    assert not options(group(ignoreDaemonSetsUtilization=False), defaults).ignoreDaemonSetsUtilization
-    assert options(group(scaleDownUnneededTime="1m"), defaults).ignoreDaemonSetsUtilization
+    assert not autoscaling_options(group(ignoreDaemonSetsUtilization=False), defaults).ignoreDaemonSetsUtilization
+    assert autoscaling_options(group(scaleDownUnneededTime="1m"), defaults).ignoreDaemonSetsUtilization
 
 
-def test_without_defaults_nothing_is_zero():
-    answer = options(group(scaleDownUnneededTime="1m"), None)
-    assert durations(answer) == [1, 20, 15]
-    assert answer.scaleDownUtilizationThreshold == 0.5
+def test_documented_defaults_are_used_when_the_request_has_none():
+    result = autoscaling_options(group(scaleDownUnneededTime="1m"), None)
+    assert durations(result) == [1, 20, 15]
+    assert result.scaleDownUtilizationThreshold == 0.5
 
 
-def test_a_default_of_zero_is_a_value():
+def test_default_of_zero_is_preserved():
     defaults = new_defaults()
     defaults.scaleDownUnreadyDuration.FromTimedelta(timedelta(0))
-    assert durations(options(group(scaleDownUnneededTime="1m"), defaults))[1] == 0
+    assert durations(autoscaling_options(group(scaleDownUnneededTime="1m"), defaults))[1] == 0
 
 
-def test_a_field_of_a_newer_autoscaler_is_echoed():
-    newer = new_defaults().SerializeToString() + b"\x5a\x02\x08\x07"  # field 11, a message
+def test_unknown_field_is_returned_unchanged():
+    newer = new_defaults().SerializeToString() + b"\x5a\x02\x08\x07"  # Unknown field 11, a message.
     defaults = pb.NodeGroupAutoscalingOptions.FromString(newer)
-    answer = options(group(scaleDownUnneededTime="1m"), defaults)
-    assert b"\x5a\x02\x08\x07" in answer.SerializeToString()
+    result = autoscaling_options(group(scaleDownUnneededTime="1m"), defaults)
+    assert b"\x5a\x02\x08\x07" in result.SerializeToString()

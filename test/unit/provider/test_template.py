@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.provider.template import quantity, template_node
+from homelab_autoscaler.provider.template import parse_quantity, template_node
 
 
 def group(**spec):
@@ -16,7 +16,7 @@ def amounts(resources):
     return {name: value.string for name, value in resources.items()}
 
 
-def test_the_groups_template_is_what_is_promised():
+def test_resources_come_from_the_group_template():
     node = template_node(
         group(template={"capacity": {"cpu": "8", "memory": "32Gi"}, "allocatable": {"cpu": "7500m", "pods": "50"}}),
         [],
@@ -26,7 +26,7 @@ def test_the_groups_template_is_what_is_promised():
     assert amounts(node.status.allocatable) == {"cpu": "7500m", "memory": "32Gi", "pods": "50"}
 
 
-def test_without_a_template_the_least_of_the_slots_capacities_is_promised(slot_of):
+def test_minimum_slot_capacity_is_used_without_a_group_template(slot_of):
     slots = [
         slot_of("a", capacity={"cpu": "8", "memory": "16Gi", "nvidia.com/gpu": "1"}),
         slot_of("b", capacity={"cpu": "4500m", "memory": "32G"}),
@@ -35,20 +35,20 @@ def test_without_a_template_the_least_of_the_slots_capacities_is_promised(slot_o
     assert amounts(node.status.allocatable) == {"cpu": "4500m", "memory": "16Gi", "pods": "110"}
 
 
-def test_slots_without_a_capacity_do_not_lower_the_promise(slot_of):
+def test_slots_without_a_capacity_are_ignored(slot_of):
     node = template_node(group(), [slot_of("a"), slot_of("b", capacity={"cpu": "8", "memory": "16Gi"})], [])
     assert amounts(node.status.allocatable)["cpu"] == "8"
 
 
-def test_without_any_promise_the_smallest_registered_node_is_the_template(world):
-    slot = world.slot("a")
-    node = world.node("a", capacity={"cpu": "4", "memory": "8Gi"}, allocatable={"cpu": "3900m", "pods": "60"})
+def test_registered_node_is_used_without_any_configured_capacity(env):
+    slot = env.slot("a")
+    node = env.node("a", capacity={"cpu": "4", "memory": "8Gi"}, allocatable={"cpu": "3900m", "pods": "60"})
     template = template_node(group(), [slot], [node])
     assert amounts(template.status.allocatable) == {"cpu": "3900m", "memory": "8Gi", "pods": "60"}
 
 
 @pytest.mark.requirement("CLAIM-204")
-def test_with_nothing_known_the_template_is_valid_and_offers_nothing():
+def test_template_without_any_source_is_valid_with_zero_resources():
     node = template_node(group(), [], [])
     assert amounts(node.status.allocatable) == {"cpu": "0", "memory": "0", "pods": "110"}
     assert node.SerializeToString()
@@ -59,7 +59,7 @@ def test_pods_are_always_allocatable(slot_of):
     assert node.status.allocatable["pods"].string == "110"
 
 
-def test_os_architecture_group_and_declared_labels_are_carried(slot_of):
+def test_template_has_os_architecture_group_and_shared_labels(slot_of):
     slots = [
         slot_of("a", nodeLabels={"disk": "ssd", "rack": "1"}),
         slot_of("b", nodeLabels={"disk": "ssd", "rack": "2"}),
@@ -74,15 +74,15 @@ def test_os_architecture_group_and_declared_labels_are_carried(slot_of):
     assert "rack" not in labels
 
 
-def test_the_groups_template_can_say_another_architecture():
+def test_group_template_can_override_the_architecture():
     node = template_node(group(template={"labels": {"kubernetes.io/arch": "arm64"}}), [], [])
     assert node.metadata.labels["kubernetes.io/arch"] == "arm64"
     assert node.status.nodeInfo.architecture == "arm64"
 
 
-def test_the_architecture_of_registered_nodes_is_learnt(world):
-    slot = world.slot("a")
-    node = world.node("a", labels={"kubernetes.io/arch": "arm64", "kubernetes.io/os": "linux"})
+def test_architecture_is_taken_from_registered_nodes(env):
+    slot = env.slot("a")
+    node = env.node("a", labels={"kubernetes.io/arch": "arm64", "kubernetes.io/os": "linux"})
     assert template_node(group(), [slot], [node]).metadata.labels["kubernetes.io/arch"] == "arm64"
 
 
@@ -90,28 +90,28 @@ def taints_of(node):
     return {(taint.key, taint.value, taint.effect) for taint in node.spec.taints}
 
 
-def test_taints_that_stay_are_carried_and_those_that_pass_are_not(slot_of):
-    passing = [
+def test_template_has_permanent_taints_but_not_transient_ones(slot_of):
+    transient = [
         {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},
         {"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule"},
         {"key": names.TAINT_DRAINING, "effect": "NoSchedule"},
     ]
-    lasting = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
+    permanent = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
     slot = slot_of("a", nodeTaints=[{"key": "noisy", "effect": "PreferNoSchedule"}])
-    declared = group(
-        nodeTaints=[lasting, *passing],
+    tainted_group = group(
+        nodeTaints=[permanent, *transient],
         nodeReadinessTaints=[{"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}],
     )
-    assert taints_of(template_node(declared, [slot], [])) == {
+    assert taints_of(template_node(tainted_group, [slot], [])) == {
         ("dedicated", "gpu", "NoSchedule"),
         ("noisy", "", "PreferNoSchedule"),
     }
 
 
-def test_taints_that_the_boot_removes_are_not_carried(slot_of):
+def test_taints_removed_at_startup_are_excluded(slot_of):
     slot = slot_of("a", taintsToRemove=[{"key": "booting", "effect": "NoSchedule"}])
-    declared = group(nodeTaints=[{"key": "booting", "effect": "NoSchedule"}])
-    assert taints_of(template_node(declared, [slot], [])) == set()
+    tainted_group = group(nodeTaints=[{"key": "booting", "effect": "NoSchedule"}])
+    assert taints_of(template_node(tainted_group, [slot], [])) == set()
 
 
 def test_the_template_is_ready_and_schedulable():
@@ -120,7 +120,7 @@ def test_the_template_is_ready_and_schedulable():
     assert not node.spec.unschedulable
 
 
-def test_a_quantity_that_would_not_decode_is_left_out_instead_of_spoiling_the_template():
+def test_invalid_quantity_is_omitted():
     node = template_node(group(template={"capacity": {"cpu": "16 cores", "memory": "8Gi", "x/y": ""}}), [], [])
     assert amounts(node.status.allocatable) == {"cpu": "0", "memory": "8Gi", "pods": "110"}
 
@@ -142,11 +142,11 @@ def test_a_quantity_that_would_not_decode_is_left_out_instead_of_spoiling_the_te
         (".5", "0.5"),
     ],
 )
-def test_a_quantity_is_the_number_it_stands_for(text, number):
-    assert quantity(text) == Decimal(number)
+def test_valid_quantity_is_parsed(text, number):
+    assert parse_quantity(text) == Decimal(number)
 
 
 @pytest.mark.parametrize("text", ["", "16 cores", "Gi", "1.2.3", "4GiB", "1e", "ten"])
-def test_a_text_that_is_no_quantity_is_refused_by_name(text):
+def test_invalid_quantity_raises(text):
     with pytest.raises(ValueError, match="is no quantity"):
-        quantity(text)
+        parse_quantity(text)

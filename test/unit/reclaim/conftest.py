@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent.belonging import Belonging
-from homelab_autoscaler.reclaim.agent.config import Config
-from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
-from homelab_autoscaler.reclaim.agent.lookout import Lookout
+from homelab_autoscaler.reclaim.agent.config import AgentConfig
+from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
+from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
+from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
 
 PATIENCE = 30.0
 
@@ -34,7 +34,7 @@ def why_no_events():
     """None where the kernel tells this process of others, else why not: tests then show what happens without."""
     try:
         KernelEvents().close()
-    except NoEventsError as error:
+    except EventsUnavailableError as error:
         return str(error)
     return None
 
@@ -60,20 +60,20 @@ class Watched:
 
     def __init__(self, config, **options):
         self.found, self.passed_over, self.left_out, self.pulses = [], [], [], []
-        self.lookout = Lookout(
-            options.pop("belonging", None) or Belonging(),
+        self.lookout = ProcessWatcher(
+            options.pop("belonging", None) or ProcessFilter(),
             lambda process, pattern: self.found.append((process.pid, pattern)),
-            passed_over=lambda process, pattern, why: self.passed_over.append((process.pid, pattern, why)),
-            left_out=lambda part, daemon: self.left_out.append((part, daemon)),
-            alive=lambda: self.pulses.append(self.lookout.source),
+            on_ignored=lambda process, pattern, why: self.passed_over.append((process.pid, pattern, why)),
+            on_pattern_dropped=lambda part, daemon: self.left_out.append((part, daemon)),
+            on_healthy=lambda: self.pulses.append(self.lookout.source),
             **{"rests": False, **options},
         )
-        self.lookout.arm(config)
+        self.lookout.configure(config)
         self._thread = threading.Thread(target=self.lookout.run, daemon=True)
 
     def __enter__(self):
         self._thread.start()
-        eventually(lambda: not self.lookout._anew)  # the first look is over
+        eventually(lambda: not self.lookout._needs_full_scan)  # the first look is over
         return self
 
     def __exit__(self, *_):
@@ -92,7 +92,7 @@ def watching(request, why_no_events):
     """Makes lookouts that hear, and such that look. Where nothing may be heard, both look."""
 
     def make(*commands, arguments=(), **options):
-        config = Config(tuple(name.encode() for name in commands), tuple(arguments), 0.02)
+        config = AgentConfig(tuple(name.encode() for name in commands), tuple(arguments), 0.02)
         return Watched(config, events=request.param == "events", **options)
 
     make.source = "polling" if request.param == "polling" or why_no_events else "events"

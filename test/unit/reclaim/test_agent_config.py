@@ -2,10 +2,9 @@
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent.config import ConfigError, read_config
-from homelab_autoscaler.reclaim.agent.config_watch import WantedConfig
-from homelab_autoscaler.reclaim.agent.process import Process
-from homelab_autoscaler.reclaim.patterns import CONFIG_KEY, render
+from homelab_autoscaler.reclaim.agent.config import AgentConfigError, ConfigStore, parse_config
+from homelab_autoscaler.reclaim.agent.procfs import Process
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, render_config
 
 
 def config_map(text):
@@ -28,7 +27,7 @@ def config_map(text):
     ],
 )
 def test_it_finds_what_the_manager_was_told(patterns, comm, line, found):
-    assert read_config(render(patterns)).match(Process(7, comm, line)) == found
+    assert parse_config(render_config(patterns)).match(Process(7, comm, line)) == found
 
 
 @pytest.mark.parametrize(
@@ -44,26 +43,26 @@ def test_it_finds_what_the_manager_was_told(patterns, comm, line, found):
     ],
 )
 def test_a_malformed_text_says_where_it_is(text, named):
-    with pytest.raises(ConfigError, match=named):
-        read_config(text)
+    with pytest.raises(AgentConfigError, match=named):
+        parse_config(text)
 
 
 @pytest.mark.requirement("RECLAIM-4")
 def test_it_looks_four_times_a_second_unless_it_is_told_otherwise():
-    assert read_config("").poll_interval == 0.25
+    assert parse_config("").poll_interval == 0.25
 
 
 def test_no_interval_makes_it_look_without_end():
-    assert read_config("poll_interval_ms = 1").poll_interval == 0.02
+    assert parse_config("poll_interval_ms = 1").poll_interval == 0.02
 
 
 def test_a_malformed_config_changes_nothing_and_an_absent_one_disarms():
     heard = []
-    wanted = WantedConfig("agents", "rack-1", heard.append)
-    armed = wanted.take(config_map("match_commands = ['java']"))
+    wanted = ConfigStore("agents", "rack-1", heard.append)
+    armed = wanted.update(config_map("match_commands = ['java']"))
     assert armed.commands == (b"java",)
-    assert wanted.take(config_map("match_commands = [")) == armed
+    assert wanted.update(config_map("match_commands = [")) == armed
     assert heard == [armed, armed]
-    assert wanted.take({"data": {}}).inert
-    wanted.take(config_map("match_commands = ['java']"))
-    assert wanted.take(None).inert
+    assert wanted.update({"data": {}}).is_empty
+    wanted.update(config_map("match_commands = ['java']"))
+    assert wanted.update(None).is_empty

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent.belonging import Belonging
-from homelab_autoscaler.reclaim.agent.config import Config
+from homelab_autoscaler.reclaim.agent.config import AgentConfig
+from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
 
 POD = "pod3f2a9c1e-77aa-4f0b-9a51-0d2c6f1be001"
 HIERARCHIES = [Path("/sys/fs/cgroup"), *(Path("/sys/fs/cgroup") / name for name in ("pids", "freezer", "devices"))]
@@ -40,25 +40,25 @@ def below(tmp_path, started, eventually):
 
 
 def test_what_the_kubelet_starts_belongs_to_the_cluster(below):
-    assert Belonging().objection(below("kubelet")) == "kubelet started it"
+    assert ProcessFilter().ignore_reason(below("kubelet")) == "kubelet started it"
 
 
 def test_so_does_what_its_helpers_start(below):
-    assert Belonging().objection(below("k3s-agent", "mount")) == "k3s-agent started it"
+    assert ProcessFilter().ignore_reason(below("k3s-agent", "mount")) == "k3s-agent started it"
 
 
 def test_a_container_of_the_owner_counts(below):
-    assert Belonging().objection(below("containerd", "containerd-shim-runc-v2")) is None
+    assert ProcessFilter().ignore_reason(below("containerd", "containerd-shim-runc-v2")) is None
 
 
 def test_what_a_pods_shim_starts_does_not(below):
     pid = below("containerd-shim-runc-v2", arguments="-namespace k8s.io")
-    assert Belonging().objection(pid) == "the container runtime started it for a pod"
+    assert ProcessFilter().ignore_reason(pid) == "the container runtime started it for a pod"
 
 
 def test_an_argument_that_the_kubelet_has_itself_is_left_out(below, watched, eventually):
     pid = below("kubelet", arguments="--hl-root=/var")
-    with watched(Config((b"hl-none",), (b"--hl-root",), 0.02)) as seen:
+    with watched(AgentConfig((b"hl-none",), (b"--hl-root",), 0.02)) as seen:
         eventually(lambda: ("--hl-root", "kubelet") in seen.left_out)
     assert pid not in dict(seen.found)
 
@@ -80,7 +80,7 @@ class Tree:
 
     @property
     def belonging(self):
-        return Belonging(str(self.root))
+        return ProcessFilter(str(self.root))
 
 
 @pytest.fixture
@@ -120,10 +120,10 @@ def put_into_a_pod(tree):
 
 def test_a_process_in_a_pods_control_group_takes_no_machine(started, put_into_a_pod):
     game = started("/bin/sleep", "600")
-    assert Belonging().objection(game.pid) is None
+    assert ProcessFilter().ignore_reason(game.pid) is None
     proc = put_into_a_pod(game.pid)
-    assert Belonging(proc).objection(game.pid) == "it runs in a pod"
-    assert Belonging(proc, match_pods=True).objection(game.pid) is None
+    assert ProcessFilter(proc).ignore_reason(game.pid) == "it runs in a pod"
+    assert ProcessFilter(proc, match_pods=True).ignore_reason(game.pid) is None
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_a_process_in_a_pods_control_group_takes_no_machine(started, put_into_a_
     ],
 )
 def test_pods_are_known_by_the_groups_of_every_driver(tree, groups):
-    assert tree.belonging.objection(tree.add(70, groups=groups)) == "it runs in a pod"
+    assert tree.belonging.ignore_reason(tree.add(70, groups=groups)) == "it runs in a pod"
 
 
 @pytest.mark.parametrize(
@@ -153,20 +153,20 @@ def test_pods_are_known_by_the_groups_of_every_driver(tree, groups):
     ],
 )
 def test_groups_of_people_are_not_taken_for_pods(tree, groups):
-    assert tree.belonging.objection(tree.add(70, groups=groups)) is None
+    assert tree.belonging.ignore_reason(tree.add(70, groups=groups)) is None
 
 
 def test_the_mount_of_a_pods_volume_belongs_to_the_cluster_wherever_it_hangs(tree):
     line = f"fuse\0/var/lib/kubelet/{POD.replace('pod', 'pods/', 1)}/volumes/hl-game"
-    assert tree.belonging.objection(tree.add(70, "fuse", line=line)) == "it belongs to the cluster"
+    assert tree.belonging.ignore_reason(tree.add(70, "fuse", line=line)) == "it belongs to the cluster"
 
 
 def test_a_process_that_is_gone_is_nobodys(tree):
-    assert tree.belonging.objection(70) == "it is over"
+    assert tree.belonging.ignore_reason(70) == "it is over"
 
 
 def test_a_thread_of_the_kernel_is_nobodys():
     two = Path("/proc/2/comm")
     if two.exists() and two.read_text() == "kthreadd\n":  # in another pid namespace there is none
-        assert Belonging().objection(2) == "it is a thread of the kernel"
-    assert Belonging().objection(os.getpid()) == "it is the agent"
+        assert ProcessFilter().ignore_reason(2) == "it is a thread of the kernel"
+    assert ProcessFilter().ignore_reason(os.getpid()) == "it is the agent"

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent import kernel_events, lookout
-from homelab_autoscaler.reclaim.agent.config import Config
-from homelab_autoscaler.reclaim.agent.lookout import Pace
-from homelab_autoscaler.reclaim.agent.process_table import ProcessTable
+from homelab_autoscaler.reclaim.agent import kernel_events, process_watcher
+from homelab_autoscaler.reclaim.agent.config import AgentConfig
+from homelab_autoscaler.reclaim.agent.process_watcher import WatcherTuning
+from homelab_autoscaler.reclaim.agent.procfs import ProcessTable
 
 SLEEP = "/bin/sleep"
 RENAME = """
@@ -55,11 +55,11 @@ def test_a_program_that_starts_is_found_by_its_name(watching, started, program, 
 def test_a_program_that_lives_at_a_look_is_seen_at_that_look(started, program, eventually):
     """So one that lives for two intervals is never missed, whenever it starts."""
     table = ProcessTable()
-    before = {process.pid for process in table.changed()}
+    before = {process.pid for process in table.scan()}
     brief = started(program("hl-brief"), "600")
     # The kernel names a program a moment after it has let its parent go on.
     eventually(lambda: Path(f"/proc/{brief.pid}/comm").read_text() == "hl-brief\n")
-    found = {process.pid: process.comm for process in table.changed()}
+    found = {process.pid: process.comm for process in table.scan()}
     table.close()
     assert brief.pid not in before
     assert found[brief.pid] == b"hl-brief"
@@ -132,9 +132,9 @@ def test_after_a_match_nothing_is_looked_at_until_it_is_resumed(watching, starte
 def test_what_is_looked_for_changes_while_it_looks(watching, started, program, eventually):
     game = started(program("hl-game"), "600")
     with watching("hl-other") as seen:
-        seen.lookout.arm(Config((b"hl-game",), (), 0.02))
+        seen.lookout.configure(AgentConfig((b"hl-game",), (), 0.02))
         eventually(lambda: (game.pid, "hl-game") in seen.found)
-        seen.lookout.arm(Config())
+        seen.lookout.configure(AgentConfig())
         eventually(lambda: seen.lookout.source == "nothing")
 
 
@@ -143,8 +143,8 @@ def test_five_thousand_processes_hide_none_and_are_not_heard_one_by_one(
     watched, started, program, why_no_events, eventually
 ):
     storm = "i=0; while [ $i -lt 5000 ]; do /bin/true; i=$((i+1)); done"
-    pace = Pace(many=20, patience=0.5, rest=0.2)
-    with watched(Config((b"hl-game",), (), 0.02), pace=pace) as seen:
+    pace = WatcherTuning(max_event_rate=20, overload_tolerance=0.5, fallback_duration=0.2)
+    with watched(AgentConfig((b"hl-game",), (), 0.02), pace=pace) as seen:
         sources = set()
         noise = started("/bin/sh", "-c", storm)
         eventually(lambda: sources.add(seen.lookout.source) or "polling" in sources)
@@ -168,10 +168,10 @@ def test_what_ran_over_is_made_up_by_a_look_at_everything(
             return super().hear()
 
         def proves_programs(self):
-            return kernel_events.Heard(frozenset(), 0, lost=False)
+            return kernel_events.EventBatch(frozenset(), 0, lost=False)
 
-    monkeypatch.setattr(lookout, "KernelEvents", Slow)
-    with watched(Config((b"hl-game",), (), 0.02), pace=Pace(many=10**9)) as seen:
+    monkeypatch.setattr(process_watcher, "KernelEvents", Slow)
+    with watched(AgentConfig((b"hl-game",), (), 0.02), pace=WatcherTuning(max_event_rate=10**9)) as seen:
         subprocess.run(["/bin/sh", "-c", "for i in $(seq 100); do /bin/true; done"], check=True)
         game = started(program("hl-game"), "600")  # its event has no room left
         may_read.set()
@@ -190,7 +190,7 @@ def test_a_source_that_has_gone_silent_is_given_up(watched, started, program, wh
             return self._never
 
         def proves_programs(self):
-            return kernel_events.Heard(frozenset(), 0, lost=False)
+            return kernel_events.EventBatch(frozenset(), 0, lost=False)
 
         def proves_itself(self):
             return None
@@ -199,12 +199,12 @@ def test_a_source_that_has_gone_silent_is_given_up(watched, started, program, wh
             os.close(self._never)
             os.close(self._end)
 
-    monkeypatch.setattr(lookout, "KernelEvents", Silent)
-    with watched(Config((b"hl-game",), (), 0.02), pace=Pace(pulse=0.05)) as seen:
+    monkeypatch.setattr(process_watcher, "KernelEvents", Silent)
+    with watched(AgentConfig((b"hl-game",), (), 0.02), pace=WatcherTuning(check_interval=0.05)) as seen:
         game = started(program("hl-game"), "600")
         eventually(lambda: (game.pid, "hl-game") in seen.found)
 
 
 def test_it_proves_at_each_pulse_that_it_lives(watching, eventually):
-    with watching("hl-game", pace=Pace(pulse=0.01)) as seen:
+    with watching("hl-game", pace=WatcherTuning(check_interval=0.01)) as seen:
         eventually(lambda: seen.pulses.count(watching.source) > 2)

@@ -5,13 +5,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.reclaim.agent.api import ApiError
-from homelab_autoscaler.reclaim.agent.config_watch import WantedConfig
-from homelab_autoscaler.reclaim.agent.notices import Notices
-from homelab_autoscaler.reclaim.agent.process import Process
-from homelab_autoscaler.reclaim.agent.requester import BETWEEN_REQUESTS, Requester
-from homelab_autoscaler.reclaim.config_map import config_map_name
-from homelab_autoscaler.reclaim.patterns import CONFIG_KEY, render
+from homelab_autoscaler.reclaim.agent.client import AgentApiError
+from homelab_autoscaler.reclaim.agent.config import ConfigStore
+from homelab_autoscaler.reclaim.agent.node_annotator import REQUEST_INTERVAL, NodeAnnotator
+from homelab_autoscaler.reclaim.agent.node_events import NodeEventQueue
+from homelab_autoscaler.reclaim.agent.procfs import Process
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
 
 GAME = Process(4711, b"hl-game", b"/opt/hl-game --full")
 EDITOR = Process(4712, b"hl-editor", b"hl-editor")
@@ -37,7 +36,7 @@ class Server:
     def _answer(self):
         self.tries += 1
         if self.away:
-            raise ApiError(0, "nobody there")
+            raise AgentApiError(0, "nobody there")
 
     def get(self, path):
         self._answer()
@@ -45,19 +44,19 @@ class Server:
             return self.node
         assert path == MAP
         if self.patterns is None:
-            raise ApiError(404, "not found")
-        return {"data": {CONFIG_KEY: render(self.patterns)}}
+            raise AgentApiError(404, "not found")
+        return {"data": {CONFIG_KEY: render_config(self.patterns)}}
 
     def patch(self, path, body):
         self._answer()
         assert path == NODE
         if body["metadata"]["uid"] != self.node["metadata"]["uid"]:
-            raise ApiError(409, "another uid")
+            raise AgentApiError(409, "another uid")
         self.patches.append(body["metadata"]["annotations"])
         self.annotations.update(body["metadata"]["annotations"])
         if self.loses_reply:
             self.loses_reply = False
-            raise ApiError(0, "the reply is lost")
+            raise AgentApiError(0, "the reply is lost")
 
     def create(self, path, body):
         self._answer()
@@ -81,12 +80,12 @@ class Time:
 class Bench:
     def __init__(self):
         self.server, self.time, self.resumed = Server(), Time(), []
-        self.requester = Requester(
+        self.requester = NodeAnnotator(
             self.server,
             node="rack-1",
             machine_id="m1",
-            wanted=WantedConfig("agents", "rack-1", lambda _: None),
-            notices=Notices(),
+            config_store=ConfigStore("agents", "rack-1", lambda _: None),
+            node_events=NodeEventQueue(),
             monotonic=self.time.monotonic,
             now=self.time.now,
             resume=lambda: self.resumed.append(self.time.passed),
@@ -105,7 +104,7 @@ def bench():
 
 @pytest.mark.requirement("RECLAIM-6")
 def test_a_request_names_its_cause_and_its_instant(bench):
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.requester.step()
     assert bench.server.patches == [
         {
@@ -119,7 +118,7 @@ def test_a_request_names_its_cause_and_its_instant(bench):
 @pytest.mark.requirement("RECLAIM-5")
 def test_its_log_says_which_process_asked_and_what_matched(bench, caplog):
     with caplog.at_level("INFO", "agent"):
-        bench.requester.ask(GAME)
+        bench.requester.request_reclaim(GAME)
         bench.requester.step()
     assert [line for line in caplog.messages if "asked for this machine back" in line and "hl-game" in line]
 
@@ -127,7 +126,7 @@ def test_its_log_says_which_process_asked_and_what_matched(bench, caplog):
 @pytest.mark.requirement("RECLAIM-10")
 def test_a_request_outlives_an_api_server_that_is_away_for_an_hour(bench):
     bench.server.away = True
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(3600)
     assert bench.server.patches == []
     assert bench.server.tries < 600
@@ -141,13 +140,13 @@ def test_a_request_outlives_an_api_server_that_is_away_for_an_hour(bench):
 @pytest.mark.parametrize("years", [-1, 1])
 def test_a_date_that_is_a_year_off_is_written_down_and_changes_nothing(bench, years):
     bench.time.error = timedelta(days=365 * years)
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.requester.step()
     bench.time.error = timedelta()  # somebody puts it right
     bench.server.annotations.clear()
-    bench.live(BETWEEN_REQUESTS + 1)
+    bench.live(REQUEST_INTERVAL + 1)
     assert len(bench.resumed) == 1
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(1)
     first, second = (patch[names.ANNOTATION_RECLAIM_REQUESTED_AT] for patch in bench.server.patches)
     assert first.startswith(str(2026 + years))
@@ -156,14 +155,14 @@ def test_a_date_that_is_a_year_off_is_written_down_and_changes_nothing(bench, ye
 
 def test_a_lost_reply_makes_no_second_request(bench):
     bench.server.loses_reply = True
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(30)
     assert len(bench.server.patches) == 1
 
 
 def test_a_lost_reply_to_a_request_that_was_dealt_with_at_once_repeats_the_same_one(bench):
     bench.server.loses_reply = True
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.time.passed += bench.requester.step()
     bench.server.annotations.clear()
     bench.live(1)
@@ -172,21 +171,21 @@ def test_a_lost_reply_to_a_request_that_was_dealt_with_at_once_repeats_the_same_
 
 
 def test_a_standing_request_is_waited_for_and_then_processes_are_looked_at_again(bench):
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(35)
-    bench.requester.ask(EDITOR)
+    bench.requester.request_reclaim(EDITOR)
     assert (len(bench.server.patches), bench.resumed) == (1, [])
     bench.server.annotations.clear()
-    bench.live(BETWEEN_REQUESTS + 1)
+    bench.live(REQUEST_INTERVAL + 1)
     assert len(bench.resumed) == 1
 
 
 def test_a_node_that_was_made_anew_has_no_request_of_ours(bench):
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.requester.step()
     bench.server.node = {**bench.server.node, "metadata": {"name": "rack-1", "uid": "u2"}}
-    bench.live(BETWEEN_REQUESTS + 1)
-    bench.requester.ask(GAME)
+    bench.live(REQUEST_INTERVAL + 1)
+    bench.requester.request_reclaim(GAME)
     bench.live(1)
     assert len(bench.server.patches) == 2
     assert bench.server.annotations[names.ANNOTATION_RECLAIM_REQUESTED] == "true"
@@ -194,7 +193,7 @@ def test_a_node_that_was_made_anew_has_no_request_of_ours(bench):
 
 def test_there_are_ten_seconds_between_requests(bench):
     for _ in range(20):
-        bench.requester.ask(GAME)
+        bench.requester.request_reclaim(GAME)
         bench.time.passed += min(1.0, bench.requester.step())
         bench.server.annotations.clear()
     assert len(bench.server.patches) == 2
@@ -203,7 +202,7 @@ def test_there_are_ten_seconds_between_requests(bench):
 @pytest.mark.requirement("FIELD-180")
 def test_a_node_of_another_machine_is_not_touched_and_one_event_says_so(bench):
     bench.server.node["status"]["nodeInfo"]["machineID"] = "m2"
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(3600)
     assert bench.server.patches == []
     assert bench.server.events == ["ReclaimAgentElsewhere"]
@@ -212,7 +211,7 @@ def test_a_node_of_another_machine_is_not_touched_and_one_event_says_so(bench):
 @pytest.mark.parametrize("patterns", [None, [], ["hl-other"]])
 def test_what_the_manager_has_stopped_looking_for_asks_for_nothing(bench, patterns):
     bench.server.patterns = patterns
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(60)
     assert bench.server.patches == []
     assert len(bench.resumed) == 1
@@ -220,6 +219,6 @@ def test_what_the_manager_has_stopped_looking_for_asks_for_nothing(bench, patter
 
 def test_a_request_of_a_person_is_left_as_it_is(bench):
     bench.server.annotations[names.ANNOTATION_RECLAIM_REQUESTED] = "true"
-    bench.requester.ask(GAME)
+    bench.requester.request_reclaim(GAME)
     bench.live(60)
     assert bench.server.patches == []

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from homelab_autoscaler.reclaim.agent.server import NoServerError, find_server
+from homelab_autoscaler.reclaim.agent.client import ServerConfigError, load_server_config
 
 
 @pytest.fixture
@@ -24,13 +24,13 @@ def kubeconfig(tmp_path):
 
 
 def test_a_kubeconfig_names_host_prefix_and_namespace(kubeconfig):
-    server = find_server(kubeconfig({"token": "t"}), environ={"KUBERNETES_SERVICE_HOST": "10.0.0.1"})
+    server = load_server_config(kubeconfig({"token": "t"}), environ={"KUBERNETES_SERVICE_HOST": "10.0.0.1"})
     assert (server.host, server.port, server.prefix, server.namespace) == ("::1", 8080, "/k8s", "pool")
     assert server.token() == "t"
 
 
 def test_a_token_file_is_read_each_time(kubeconfig, tmp_path):
-    server = find_server(None, environ={"KUBECONFIG": kubeconfig({"tokenFile": "token"})})
+    server = load_server_config(None, environ={"KUBECONFIG": kubeconfig({"tokenFile": "token"})})
     for token in ("first", "renewed"):
         (tmp_path / "token").write_text(f"{token}\n")
         assert server.token() == token
@@ -45,20 +45,20 @@ def test_a_token_file_is_read_each_time(kubeconfig, tmp_path):
     ],
 )
 def test_what_it_does_not_know_is_named(kubeconfig, user, cluster, said):
-    with pytest.raises(NoServerError, match=said):
-        find_server(kubeconfig(user, **cluster))
+    with pytest.raises(ServerConfigError, match=said):
+        load_server_config(kubeconfig(user, **cluster))
 
 
 def test_a_missing_context_is_named(kubeconfig):
-    with pytest.raises(NoServerError, match="has no context there"):
-        find_server(kubeconfig(), "there")
+    with pytest.raises(ServerConfigError, match="has no context there"):
+        load_server_config(kubeconfig(), "there")
 
 
 def test_outside_of_a_pod_a_kubeconfig_is_asked_for():
-    with pytest.raises(NoServerError, match="--kubeconfig"):
-        find_server(environ={})
+    with pytest.raises(ServerConfigError, match="--kubeconfig"):
+        load_server_config(environ={})
 
 
 def test_a_pod_without_an_account_says_what_is_missing(tmp_path):
-    with pytest.raises(NoServerError, match="No such file"):
-        find_server(environ={"KUBERNETES_SERVICE_HOST": "10.0.0.1"}, account=tmp_path)
+    with pytest.raises(ServerConfigError, match="No such file"):
+        load_server_config(environ={"KUBERNETES_SERVICE_HOST": "10.0.0.1"}, service_account_dir=tmp_path)

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from homelab_autoscaler.cli.agent import main
+from homelab_autoscaler.cli.commands.agent import main
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A scripted HTTP server, for tests of what travels over the wire."""
+"""A scripted HTTP server for tests of the API client."""
 
 import json
 import threading
@@ -11,7 +11,7 @@ from homelab_autoscaler.runtime import ClientConfig
 
 
 @dataclass
-class Seen:
+class ReceivedRequest:
     method: str
     target: str
     headers: dict
@@ -23,8 +23,11 @@ class Seen:
 
 
 @dataclass
-class Script:
-    """Answers in turn; the last one repeats. An answer is (status, headers, body), or a callable (handler) -> None."""
+class ScriptedServer:
+    """The responses to send, in order, and the requests received. The last response repeats.
+
+    A response is a (status, headers, body) tuple, or a function that takes the request handler.
+    """
 
     url: str
     answers: list = field(default_factory=list)
@@ -49,7 +52,7 @@ def script():
 
         def _any(self):
             length = int(self.headers.get("Content-Length") or 0)
-            seen = Seen(self.command, self.path, dict(self.headers), self.rfile.read(length))
+            seen = ReceivedRequest(self.command, self.path, dict(self.headers), self.rfile.read(length))
             state.seen.append(seen)
             answer = state.answers.pop(0) if len(state.answers) > 1 else state.answers[0]
             if callable(answer):
@@ -76,7 +79,7 @@ def script():
             pass
 
     server = Server(("127.0.0.1", 0), Handler)
-    state = Script(f"http://127.0.0.1:{server.server_address[1]}")
+    state = ScriptedServer(f"http://127.0.0.1:{server.server_address[1]}")
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True)
     thread.start()
     yield state

@@ -1,4 +1,4 @@
-"""What an answer of the API server is taken for, whatever code and reason it bears."""
+"""Tests how API error responses are classified."""
 
 from __future__ import annotations
 
@@ -31,23 +31,23 @@ POLICY = (
 )
 
 
-def answer(code: int, reason: str, message: str, details: object = None) -> ApiError:
-    """The exception for a Status."""
+def status_error(code: int, reason: str, message: str, details: object = None) -> ApiError:
+    """Return the exception for a Status with these fields."""
     return from_status({"code": code, "reason": reason, "message": message, "details": details or {}})
 
 
 @pytest.mark.parametrize("code", [400, 401, 403, 404, 409, 410, 413, 422, 429, 500, 503, 504])
-def test_a_webhooks_no_is_a_denial_whatever_code_its_author_chose(code: int) -> None:
+def test_webhook_denial_is_denied_error_for_any_code(code: int) -> None:
     reasons = {404: "NotFound", 409: "Conflict", 422: "Invalid", 429: "TooManyRequests", 500: "InternalError"}
-    error = answer(code, reasons.get(code, ""), 'admission webhook "jobs.example.com" denied the request: no')
+    error = status_error(code, reasons.get(code, ""), 'admission webhook "jobs.example.com" denied the request: no')
     assert type(error) is DeniedError
     assert error.refused
     assert error.status == code
 
 
 @pytest.mark.parametrize(("code", "reason"), [(422, "Invalid"), (403, "Forbidden"), (401, "Unauthorized")])
-def test_a_policys_no_is_a_denial_and_no_invalid_object(code: int, reason: str) -> None:
-    error = answer(code, reason, POLICY, JOB)
+def test_policy_denial_is_not_an_invalid_error(code: int, reason: str) -> None:
+    error = status_error(code, reason, POLICY, JOB)
     assert type(error) is DeniedError
     assert error.refused
     assert not isinstance(error, InvalidError)
@@ -67,10 +67,10 @@ def test_a_policys_no_is_a_denial_and_no_invalid_object(code: int, reason: str) 
         (404, "NotFound", "the server could not find the requested resource", {}, KindNotServedError),
     ],
 )
-def test_a_no_for_good_is_refused(
+def test_permanent_errors_count_as_refused(
     code: int, reason: str, message: str, details: object, kind: type[ApiError] | None
 ) -> None:
-    error = answer(code, reason, message, details)
+    error = status_error(code, reason, message, details)
     assert error.refused
     if kind is not None:
         assert type(error) is kind
@@ -90,32 +90,32 @@ def test_a_no_for_good_is_refused(
         (422, "Invalid", "the server rejected our request due to an error in our request", {}, PatchTestError),
     ],
 )
-def test_what_passes_or_is_about_the_present_state_is_not_refused(
+def test_temporary_errors_do_not_count_as_refused(
     code: int, reason: str, message: str, details: object, kind: type[ApiError] | None
 ) -> None:
-    error = answer(code, reason, message, details)
+    error = status_error(code, reason, message, details)
     assert not error.refused
     if kind is not None:
         assert type(error) is kind
     assert not TransportError("refused").refused
 
 
-def test_a_webhook_that_cannot_be_asked_is_no_refusal_and_says_what_it_is() -> None:
+def test_unreachable_webhook_is_detected_and_is_temporary() -> None:
     text = (
         'Internal error occurred: failed calling webhook "jobs.example.com": Post "https://x": no endpoints available'
     )
-    error = answer(500, "InternalError", text)
+    error = status_error(500, "InternalError", text)
     assert not error.refused
     assert error.webhook_unreachable
 
 
-def test_a_page_that_is_no_status_means_that_the_kind_is_not_served() -> None:
+def test_404_without_a_status_means_kind_not_served() -> None:
     error = from_reply(404, b"404 page not found\n", {}, NOW)
     assert type(error) is KindNotServedError
     assert not isinstance(error, NotFoundError)
 
 
-def test_a_namespace_that_is_going_is_told_by_its_cause() -> None:
+def test_terminating_namespace_is_detected_by_its_cause() -> None:
     details = {**JOB, "causes": [{"reason": "NamespaceTerminating", "message": "namespace x is being terminated"}]}
     body = {"kind": "Status", "code": 403, "reason": "Forbidden", "message": "forbidden", "details": details}
     error = from_reply(403, orjson.dumps(body), {}, NOW)

@@ -1,4 +1,4 @@
-"""Leader election: who may believe that it leads, and for how long."""
+"""Tests when a candidate acquires, keeps and loses leadership."""
 
 import copy
 import itertools
@@ -12,21 +12,21 @@ import structlog
 from homelab_api.core import Lease
 from homelab_api.meta import format_micro_time
 from homelab_autoscaler.runtime import LeaderElectionOptions, LeadershipLost, StopSignal, TransportError
+from homelab_autoscaler.runtime.client.patch import merge
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError
 from homelab_autoscaler.runtime.leaderelection import LeaderElector, Leadership, always_leading
-from homelab_autoscaler.runtime.patch import merge
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
 class LeaseServer:
-    """The three requests of an elector against one lease, with faults."""
+    """A fake client that stores one Lease and supports fault injection."""
 
     def __init__(self):
         self.lock = threading.Lock()
         self.body = None
         self.version = 1
         self.down = False
-        self.refusal = ""
+        self.denial = ""
         self.conflicts = 0
         self.requests = []
 
@@ -34,8 +34,8 @@ class LeaseServer:
         self.requests.append(what)
         if self.down:
             raise TransportError("away")
-        if self.refusal and what != "get":
-            raise ForbiddenError(self.refusal, status=403)
+        if self.denial and what != "get":
+            raise ForbiddenError(self.denial, status=403)
 
     def get(self, kind, name, namespace):
         with self.lock:
@@ -122,19 +122,19 @@ def clock():
 
 @pytest.fixture
 def candidate(server, clock):
-    made = []
+    candidates = []
 
     def make(identity, own_clock=None, **options):
-        made.append(Candidate(server, own_clock or clock, identity, **options))
-        return made[-1]
+        candidates.append(Candidate(server, own_clock or clock, identity, **options))
+        return candidates[-1]
 
     yield make
-    for one in made:
-        one.end()
+    for replica in candidates:
+        replica.end()
 
 
-def pass_time(clock, seconds, until=lambda: False, step=0.5):
-    """Let virtual time pass in small steps, with the candidates keeping up."""
+def advance_time(clock, seconds, until=lambda: False, step=0.5):
+    """Advance virtual time in small steps so that the candidates keep up. Return the seconds advanced."""
     passed = 0.0
     while passed < seconds and not until():
         try:
@@ -149,7 +149,7 @@ def pass_time(clock, seconds, until=lambda: False, step=0.5):
 
 
 @pytest.mark.requirement("RUNTIME-70")
-def test_the_first_candidate_creates_the_lease_and_leads(server, candidate):
+def test_first_candidate_creates_the_lease_and_becomes_leader(server, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     assert server.spec["holderIdentity"] == "a"
@@ -159,16 +159,16 @@ def test_the_first_candidate_creates_the_lease_and_leads(server, candidate):
     assert len(server.spec["renewTime"].split(".")[1]) == 7
 
 
-def test_a_second_candidate_waits_while_the_first_renews(server, clock, candidate):
+def test_second_candidate_waits_while_the_leader_renews(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     b = candidate("b").compete()
-    pass_time(clock, 60)
+    advance_time(clock, 60)
     assert a.leadership.is_leader()
     assert not b.leadership.is_leader()
 
 
-def test_a_new_leader_knows_since_when_nobody_led(clock, candidate):
+def test_new_leader_records_when_the_lease_became_vacant(clock, candidate):
     a, b = candidate("a"), candidate("b")
     a.elector.acquire(a.stop)
     a.elector.release()
@@ -179,12 +179,12 @@ def test_a_new_leader_knows_since_when_nobody_led(clock, candidate):
 
 
 @pytest.mark.requirement("RUNTIME-71")
-def test_after_a_crash_the_other_takes_over_when_the_lease_has_not_changed_for_its_duration(server, clock, candidate):
+def test_standby_takes_over_when_the_lease_expires(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     b = candidate("b").compete()
     eventually(lambda: "get" in server.requests)
-    passed = pass_time(clock, 60, b.leadership.is_leader)
+    passed = advance_time(clock, 60, b.leadership.is_leader)
     assert b.leadership.is_leader()
     assert 15 <= passed <= 15 + 5
     assert server.spec["leaseTransitions"] == 1
@@ -193,7 +193,7 @@ def test_after_a_crash_the_other_takes_over_when_the_lease_has_not_changed_for_i
 
 
 @pytest.mark.requirement("RUNTIME-72")
-def test_a_clean_release_lets_the_other_lead_at_its_next_try(server, clock, candidate):
+def test_standby_takes_over_at_its_next_attempt_after_a_release(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     b = candidate("b").compete()
@@ -202,13 +202,13 @@ def test_a_clean_release_lets_the_other_lead_at_its_next_try(server, clock, cand
     assert server.spec["holderIdentity"] == ""
     assert server.spec["leaseDurationSeconds"] == 1
     assert not a.leadership.is_leader()
-    passed = pass_time(clock, 30, b.leadership.is_leader)
+    passed = advance_time(clock, 30, b.leadership.is_leader)
     assert passed <= 5
     assert server.spec["leaseTransitions"] == 1
 
 
 @pytest.mark.requirement("RUNTIME-72")
-def test_a_release_is_repeated_on_conflict(server, candidate):
+def test_release_is_retried_on_conflict(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     server.conflicts = 2
@@ -216,16 +216,16 @@ def test_a_release_is_repeated_on_conflict(server, candidate):
     assert server.spec["holderIdentity"] == ""
 
 
-def test_a_release_that_is_forbidden_holds_up_no_end(server, candidate):
+def test_forbidden_release_is_not_retried(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
-    server.refusal = "the role is gone"
+    server.denial = "the role is gone"
     assert not a.elector.release()
     assert server.requests.count("patch") == 1
 
 
 @pytest.mark.requirement("RUNTIME-72")
-def test_a_release_leaves_a_lease_of_somebody_else_alone(server, candidate):
+def test_release_does_not_change_a_lease_held_by_another(server, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     server.body["spec"]["holderIdentity"] = "b"
@@ -234,99 +234,99 @@ def test_a_release_leaves_a_lease_of_somebody_else_alone(server, candidate):
 
 
 @pytest.mark.requirement("RUNTIME-73")
-def test_an_outage_shorter_than_the_renew_deadline_is_survived(server, clock, candidate):
+def test_leader_survives_an_outage_shorter_than_the_renew_deadline(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     server.down = True
     with structlog.testing.capture_logs():
-        pass_time(clock, 8)
+        advance_time(clock, 8)
         server.down = False
-        pass_time(clock, 20)
+        advance_time(clock, 20)
     assert a.leadership.is_leader()
     assert a.outcome is None
 
 
 @pytest.mark.requirement("RUNTIME-73")
-def test_an_outage_longer_than_the_renew_deadline_loses_the_lease(server, clock, candidate):
+def test_leader_loses_the_lease_in_an_outage_longer_than_the_renew_deadline(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     server.down = True
     with structlog.testing.capture_logs():
-        passed = pass_time(clock, 60, lambda: a.outcome is not None)
+        passed = advance_time(clock, 60, lambda: a.outcome is not None)
     assert isinstance(a.outcome, LeadershipLost)
     assert passed <= 10 + 2 + 1
     assert not a.leadership.is_leader()
 
 
 @pytest.mark.requirement("FIELD-167")
-def test_a_lead_that_ends_because_its_renewals_are_refused_says_so_in_the_servers_words(server, clock, candidate):
+def test_leadership_lost_includes_the_servers_denial_message(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
-    server.refusal = "a policy on leases"
+    server.denial = "a policy on leases"
     with structlog.testing.capture_logs() as logs:
-        pass_time(clock, 60, lambda: a.outcome is not None)
+        advance_time(clock, 60, lambda: a.outcome is not None)
     assert isinstance(a.outcome, LeadershipLost)
     assert "a policy on leases" in str(a.outcome)
     assert "ns/lock" in str(a.outcome)
     assert "a policy on leases" in next(entry["error"] for entry in logs if entry["event"] == "election request failed")
 
 
-def test_a_lease_taken_by_another_is_lost_at_once(server, clock, candidate):
+def test_leadership_is_lost_immediately_when_another_holds_the_lease(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     with server.lock:
         server.body["spec"]["holderIdentity"] = "usurper"
         server._stored()
-    passed = pass_time(clock, 30, lambda: a.outcome is not None)
+    passed = advance_time(clock, 30, lambda: a.outcome is not None)
     assert isinstance(a.outcome, LeadershipLost)
     assert "usurper" in str(a.outcome)
     assert passed <= 3
 
 
 @pytest.mark.requirement("RUNTIME-75")
-def test_renewals_need_no_read_unless_somebody_else_wrote(server, clock, candidate):
+def test_renewal_reads_the_lease_only_after_a_conflict(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     server.requests.clear()
-    pass_time(clock, 10)
+    advance_time(clock, 10)
     assert set(server.requests) == {"patch"}
     assert a.slow == []
     with server.lock:
         server.body["metadata"]["labels"] = {"by": "a person"}
         server._stored()
-    pass_time(clock, 6)
+    advance_time(clock, 6)
     assert a.leadership.is_leader()
     assert len(a.slow) == 1
 
 
 @pytest.mark.requirement("RUNTIME-71")
-def test_clocks_that_differ_by_a_day_do_not_matter(server, clock, candidate):
+def test_clock_skew_does_not_affect_the_election(server, clock, candidate):
     skewed = FakeClock(clock.now() + timedelta(days=1))
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     b = candidate("b", skewed).compete()
     for _ in range(60):
-        pass_time(clock, 0.5)
-        pass_time(skewed, 0.5)
+        advance_time(clock, 0.5)
+        advance_time(skewed, 0.5)
     assert a.leadership.is_leader()
     assert not b.leadership.is_leader()
 
 
 @pytest.mark.requirement("RUNTIME-71")
-def test_a_lease_from_the_future_expires_by_our_own_observation(server, clock, candidate):
+def test_lease_with_a_future_renew_time_expires_by_the_local_clock(server, clock, candidate):
     future = format_micro_time(clock.now() + timedelta(days=365))
     server.body = {
         "metadata": {"name": "lock", "namespace": "ns", "resourceVersion": "1"},
         "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 15, "renewTime": future, "leaseTransitions": 4},
     }
     b = candidate("b").compete()
-    passed = pass_time(clock, 60, b.leadership.is_leader)
+    passed = advance_time(clock, 60, b.leadership.is_leader)
     assert 15 <= passed <= 20
     assert b.leadership.transitions == 5
 
 
 @pytest.mark.requirement("RUNTIME-74")
-def test_a_process_that_was_frozen_does_not_lead_when_it_wakes(server, clock, candidate):
+def test_paused_process_is_not_leader_after_the_renew_deadline(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     assert a.leadership.is_leader()
@@ -336,11 +336,11 @@ def test_a_process_that_was_frozen_does_not_lead_when_it_wakes(server, clock, ca
         a.leadership.check()
 
 
-def test_a_process_that_never_led_may_write(clock):
+def test_process_that_was_never_leader_may_write(clock):
     Leadership(clock, "me", 10.0).check()
 
 
-def test_without_an_election_leadership_is_immediate_and_for_good(clock):
+def test_leadership_never_expires_without_an_election(clock):
     leadership = always_leading(clock, "me")
     clock.step(1e6)
     assert leadership.is_leader()
@@ -348,17 +348,17 @@ def test_without_an_election_leadership_is_immediate_and_for_good(clock):
 
 
 @pytest.mark.requirement("RUNTIME-75")
-def test_the_acquire_time_is_kept_when_renewing(server, clock, candidate):
+def test_renewal_keeps_the_acquire_time(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     acquired, renewed = server.spec["acquireTime"], server.spec["renewTime"]
-    pass_time(clock, 6)
+    advance_time(clock, 6)
     assert server.spec["acquireTime"] == acquired
     assert server.spec["renewTime"] != renewed
 
 
 @pytest.mark.requirement("RUNTIME-75")
-def test_the_same_identity_gets_its_lease_back_without_a_transition(server, clock, candidate):
+def test_same_identity_reacquires_without_a_transition(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     again = candidate("a")
@@ -367,7 +367,7 @@ def test_the_same_identity_gets_its_lease_back_without_a_transition(server, cloc
 
 
 @pytest.mark.requirement("RUNTIME-70")
-def test_tries_are_spread_by_up_to_120_percent(server, clock, candidate):
+def test_retry_period_has_up_to_120_percent_jitter(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     candidate("b").compete()
@@ -375,7 +375,7 @@ def test_tries_are_spread_by_up_to_120_percent(server, clock, candidate):
     assert 2.0 <= clock.next_deadline() <= 4.4
 
 
-def test_stop_ends_the_waiting(server, clock, candidate):
+def test_stop_ends_a_waiting_candidate(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     b = candidate("b").compete()
@@ -395,19 +395,19 @@ def test_stop_ends_the_waiting(server, clock, candidate):
         {"name": ""},
     ],
 )
-def test_numbers_that_cannot_work_are_refused(options):
+def test_invalid_options_are_rejected(options):
     with pytest.raises(ValueError, match="leader election"):
         LeaderElectionOptions(**{"name": "lock", **options})
 
 
-def test_identities_never_repeat():
+def test_default_identities_are_unique():
     assert LeaderElectionOptions(name="x").identity != LeaderElectionOptions(name="x").identity
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-35", "FIELD-83")
-def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candidate):
-    """It is committed, and its answer comes after the client has given up: half of the renew deadline later."""
+def test_occasional_renewal_timeout_does_not_lose_leadership(server, clock, candidate):
+    """The renewal is committed, but the client times out after half of the renew deadline."""
     leader = candidate("a")
     inner, count = server.patch, itertools.count(1)
 
@@ -420,7 +420,7 @@ def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candid
 
     server.patch = patch
     leader.compete()
-    pass_time(clock, 600)
+    advance_time(clock, 600)
     assert leader.leadership.is_leader()
     assert leader.outcome is None
     assert server.spec["leaseTransitions"] == 0
@@ -428,13 +428,13 @@ def test_a_renewal_that_is_slow_now_and_then_costs_no_lead(server, clock, candid
 
 @pytest.mark.requirement("OPS-2")
 @pytest.mark.parametrize("leads", [True, False])
-def test_a_lease_that_went_back_ends_leader_and_standby(server, clock, candidate, leads):
+def test_decreased_lease_version_stops_leader_and_standby(server, clock, candidate, leads):
     a = candidate("a")
     a.elector.acquire(a.stop)
-    one = candidate("a" if leads else "b").compete()
+    replica = candidate("a" if leads else "b").compete()
     clock.wait_for_waiters(1, 60)
     server.version, server.body["metadata"]["resourceVersion"] = 1, "1"
     clock.step(5)
-    one.thread.join(60)
-    assert "restored from a backup" in str(one.outcome)
-    assert not one.leadership.is_leader()
+    replica.thread.join(60)
+    assert "restored from a backup" in str(replica.outcome)
+    assert not replica.leadership.is_leader()

@@ -1,4 +1,4 @@
-"""Manager: order of start and stop, grace, failures, probes."""
+"""Tests the manager's startup and shutdown order, grace period, failure handling and probes."""
 
 import threading
 import urllib.error
@@ -20,8 +20,8 @@ from homelab_autoscaler.runtime.manager import GracePeriodExceeded, GroupStopped
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 
-class Probe:
-    """A runnable that notes its start and end."""
+class RecordingRunnable:
+    """A runnable that records when it starts and stops."""
 
     def __init__(self, name, journal):
         self.name = name
@@ -37,8 +37,8 @@ class Probe:
         self.journal.append(f"-{self.name}")
 
 
-class Running:
-    """A manager in a thread."""
+class RunningManager:
+    """A manager that runs in a thread."""
 
     def __init__(self, manager):
         self.manager = manager
@@ -50,7 +50,7 @@ class Running:
     def _run(self):
         try:
             self.manager.run(self.stop)
-        except Exception as error:  # noqa: BLE001 - handed to the test
+        except Exception as error:  # noqa: BLE001 - checked by the test
             self.error = error
 
     def end(self):
@@ -66,16 +66,16 @@ def start(script):
     running = []
 
     def begin(manager):
-        running.append(Running(manager))
+        running.append(RunningManager(manager))
         return running[-1]
 
     begin.config = script.config
     yield begin
-    for one in running:
-        one.end()
+    for runner in running:
+        runner.end()
 
 
-def make(start, **options):
+def make_manager(start, **options):
     manager = Manager(ManagerOptions(config=start.config, **options))
     source = FakeSource(CoreNode.resource)
     manager.cache = Cache(None, manager.clock, make_source=lambda kind, namespace: source)
@@ -93,10 +93,10 @@ def get(url):
 
 
 @pytest.mark.requirement("RUNTIME-77")
-def test_groups_stop_in_order_and_each_only_after_the_one_before(start):
+def test_runnable_groups_start_and_stop_in_order(start):
     journal = []
-    manager = make(start)
-    leader, other, webhook = (Probe(name, journal) for name in ("leader", "other", "webhook"))
+    manager = make_manager(start)
+    leader, other, webhook = (RecordingRunnable(name, journal) for name in ("leader", "other", "webhook"))
     manager.add(leader)
     manager.add(other, needs_leader=False)
     manager.add_webhook(webhook)
@@ -109,14 +109,14 @@ def test_groups_stop_in_order_and_each_only_after_the_one_before(start):
 
 
 @pytest.mark.requirement("FIELD-67", "RUNTIME-78")
-def test_a_runnable_that_fails_stops_the_manager_with_its_error(start):
+def test_failing_runnable_stops_the_manager_with_its_error(start):
     class Broken:
         def run(self, stop):
             raise OSError("no more disk")
 
     journal = []
-    manager = make(start)
-    probe = Probe("leader", journal)
+    manager = make_manager(start)
+    probe = RecordingRunnable("leader", journal)
     manager.add(probe)
     running = start(manager)
     assert probe.started.wait(5)
@@ -127,7 +127,7 @@ def test_a_runnable_that_fails_stops_the_manager_with_its_error(start):
 
 
 @pytest.mark.requirement("RUNTIME-77")
-def test_a_runnable_that_hangs_is_named_when_the_grace_period_is_over(start):
+def test_grace_period_error_names_the_hung_runnable(start):
     release = threading.Event()
 
     class Hung:
@@ -136,7 +136,7 @@ def test_a_runnable_that_hangs_is_named_when_the_grace_period_is_over(start):
         def run(self, stop):
             release.wait(30)
 
-    manager = make(start, graceful_timeout=0.2)
+    manager = make_manager(start, graceful_timeout=0.2)
     manager.add(Hung())
     running = start(manager)
     eventually(lambda: "hung-one" in manager._leaders._running.values())
@@ -147,7 +147,7 @@ def test_a_runnable_that_hangs_is_named_when_the_grace_period_is_over(start):
 
 
 @pytest.mark.requirement("RUNTIME-77")
-def test_the_grace_period_is_thirty_seconds_unless_told_otherwise(start):
+def test_default_grace_period_is_30_seconds(start):
     release = threading.Event()
 
     class Hung:
@@ -157,13 +157,13 @@ def test_the_grace_period_is_thirty_seconds_unless_told_otherwise(start):
             release.wait(30)
 
     clock = FakeClock()
-    manager = make(start, clock=clock)
+    manager = make_manager(start, clock=clock)
     manager.add(Hung())
     running = start(manager)
     eventually(lambda: "hung-one" in manager._leaders._running.values())
-    clock.wait_for_waiters(1)  # the cache, for its next resync
+    clock.wait_for_waiters(1)  # The cache waits for its next resync.
     running.stop.set()
-    clock.wait_for_waiters(2)  # and the manager, for what hangs
+    clock.wait_for_waiters(2)  # The manager also waits, for the hung runnable.
     clock.step(29)
     assert running.thread.is_alive()
     clock.step(1)
@@ -174,14 +174,14 @@ def test_the_grace_period_is_thirty_seconds_unless_told_otherwise(start):
 
 
 @pytest.mark.requirement("RUNTIME-81")
-def test_probes_answer_while_everything_else_stops(start):
+def test_probes_respond_during_shutdown(start):
     release = threading.Event()
 
     class Slow:
         def run(self, stop):
             release.wait(30)
 
-    manager = make(start, health_address="127.0.0.1:0")
+    manager = make_manager(start, health_address="127.0.0.1:0")
     manager.add(Slow())
     running = start(manager)
     eventually(lambda: manager._leaders._running)
@@ -193,10 +193,10 @@ def test_probes_answer_while_everything_else_stops(start):
 
 
 @pytest.mark.requirement("FAULT-30", "RUNTIME-76")
-def test_a_process_that_leads_without_renewing_is_not_healthy(start):
+def test_liveness_fails_when_the_leader_stops_renewing(start):
     clock = FakeClock()
     election = LeaderElectionOptions(name="lock", namespace="ns")
-    manager = make(start, clock=clock, leader_election=election)
+    manager = make_manager(start, clock=clock, leader_election=election)
     assert manager.checks.handle("/healthz/leader-election", {}).status == 200
     manager.leadership.renewed(clock.monotonic(), 1)
     clock.step(election.lease_duration + 5)
@@ -209,39 +209,39 @@ def test_a_process_that_leads_without_renewing_is_not_healthy(start):
 @pytest.mark.requirement("RUNTIME-40")
 def test_leader_election_has_its_own_connections_and_timeout(start):
     election = LeaderElectionOptions(name="lock", namespace="ns")
-    manager = make(start, leader_election=election)
+    manager = make_manager(start, leader_election=election)
     client = manager._elector._client
     assert client.transport is not manager.client.transport
     assert client._timeout == 5.0
 
 
 @pytest.mark.requirement("RUNTIME-78")
-def test_what_is_added_at_run_time_starts_and_during_the_stop_is_refused(start):
+def test_runnable_added_late_starts_but_is_rejected_after_shutdown(start):
     journal = []
-    manager = make(start)
-    first = Probe("first", journal)
+    manager = make_manager(start)
+    first = RecordingRunnable("first", journal)
     manager.add(first)
     running = start(manager)
     assert first.started.wait(5)
-    late = Probe("late", journal)
+    late = RecordingRunnable("late", journal)
     manager.add(late)
     assert late.started.wait(5)
     running.end()
     with pytest.raises(GroupStopped, match="too late"):
-        manager.add(Probe("later", journal))
+        manager.add(RecordingRunnable("later", journal))
 
 
 @pytest.mark.requirement("RUNTIME-78")
-def test_a_manager_runs_once(start):
-    manager = make(start)
+def test_manager_cannot_run_twice(start):
+    manager = make_manager(start)
     start(manager).end()
     with pytest.raises(RuntimeError, match="ran before"):
         manager.run(StopSignal())
 
 
 @pytest.mark.requirement("RUNTIME-59")
-def test_controllers_need_names_of_their_own(start):
-    manager = make(start)
+def test_duplicate_controller_name_is_rejected(start):
+    manager = make_manager(start)
 
     class Nothing:
         def reconcile(self, request):
@@ -252,29 +252,29 @@ def test_controllers_need_names_of_their_own(start):
         ControllerBuilder(manager, "twin").for_(CoreNode).complete(Nothing())
 
 
-def test_a_dependant_wakes_its_owner_beside_what_the_owner_itself_does(start):
-    manager = make(start)
+def test_owned_object_enqueues_its_owner(start):
+    manager = make_manager(start)
     jobs = FakeSource(Job.resource)
     manager.cache = Cache(None, manager.clock, make_source=lambda kind, _: jobs if kind is Job else manager.source)
-    passes = []
+    reconciled = []
 
     class Note:
         def reconcile(self, request):
-            passes.append(request.name)
+            reconciled.append(request.name)
             return Result()
 
     ControllerBuilder(manager, "note").for_(CoreNode).owns(Job).complete(Note())
     start(manager)
     owner = {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u", "controller": True}
     jobs.add({"metadata": {"name": "j", "namespace": "ns", "ownerReferences": [owner]}})
-    eventually(lambda: passes == ["n"])
+    eventually(lambda: reconciled == ["n"])
     with pytest.raises(ValueError, match="for_ before it"):
         ControllerBuilder(manager, "other").owns(Job)
 
 
 @pytest.mark.requirement("RUNTIME-81")
-def test_probes_answer_before_the_caches_are_synced_and_readiness_follows_them(start):
-    manager = make(start, health_address="127.0.0.1:0")
+def test_probes_respond_before_cache_sync_and_readiness_waits_for_it(start):
+    manager = make_manager(start, health_address="127.0.0.1:0")
     manager.cache.informer(CoreNode)
     release = threading.Event()
     inner = manager.source.list
@@ -300,8 +300,8 @@ def test_probes_answer_before_the_caches_are_synced_and_readiness_follows_them(s
 
 
 @pytest.mark.requirement("FAULT-21")
-def test_a_manager_that_heard_nothing_of_a_kind_for_too_long_is_not_ready_until_it_hears_again(start):
-    manager = make(start, health_address="127.0.0.1:0")
+def test_readiness_fails_while_an_informer_receives_nothing(start):
+    manager = make_manager(start, health_address="127.0.0.1:0")
     clock = FakeClock()
     manager.cache = Cache(None, clock, make_source=lambda kind, namespace: manager.source)
     manager.cache.informer(CoreNode)
@@ -317,8 +317,8 @@ def test_a_manager_that_heard_nothing_of_a_kind_for_too_long_is_not_ready_until_
 
 
 @pytest.mark.requirement("RUNTIME-89")
-def test_metrics_have_their_known_names_from_the_start(start):
-    manager = make(start, metrics_address="127.0.0.1:0")
+def test_standard_metrics_are_exported_before_the_first_reconcile(start):
+    manager = make_manager(start, metrics_address="127.0.0.1:0")
 
     class Nothing:
         def reconcile(self, request):
@@ -340,9 +340,9 @@ def test_metrics_have_their_known_names_from_the_start(start):
 
 
 @pytest.mark.requirement("RUNTIME-80")
-def test_no_thread_is_left_behind(start):
+def test_threads_are_named_and_end_with_the_manager(start):
     before = set(threading.enumerate())
-    manager = make(start, health_address="127.0.0.1:0", metrics_address="127.0.0.1:0")
+    manager = make_manager(start, health_address="127.0.0.1:0", metrics_address="127.0.0.1:0")
 
     class Nothing:
         def reconcile(self, request):

@@ -1,4 +1,4 @@
-"""Events: what is written, combined, dropped and tried again."""
+"""Tests how events are written, aggregated, dropped and retried."""
 
 import threading
 
@@ -13,8 +13,8 @@ from homelab_autoscaler.runtime.recorder import COMBINED_PREFIX, CoreSink
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
-class Api:
-    """Stores events; can be told to fail."""
+class FakeEventClient:
+    """A fake client that stores Events and supports fault injection."""
 
     def __init__(self):
         self.stored = {}
@@ -47,10 +47,10 @@ JOB = Job(metadata=ObjectMeta(name="j", namespace="ns", uid="u1", resource_versi
 NODE = CoreNode(metadata=ObjectMeta(name="n1", uid="u2"))
 
 
-class World:
+class Harness:
     def __init__(self, **options):
         self.clock = FakeClock()
-        self.api = Api()
+        self.api = FakeEventClient()
         self.dropped = []
         self.sink = CoreSink(self.api, self.clock, "tester", "tester-1")
         self.recorder = EventRecorder(self.sink, self.clock, on_dropped=self.dropped.append, **options)
@@ -79,16 +79,16 @@ def world():
     worlds = []
 
     def make(*args, **options):
-        worlds.append(World(*args, **options))
+        worlds.append(Harness(*args, **options))
         return worlds[-1]
 
     yield make
-    for one in worlds:
-        one.end()
+    for harness in worlds:
+        harness.end()
 
 
 @pytest.mark.requirement("SCHEDULE-36")
-def test_an_event_names_its_object_source_and_time(world):
+def test_event_has_its_object_source_and_timestamp(world):
     w = world().start()
     w.record(type_="Warning")
     w.settled()
@@ -113,7 +113,7 @@ def test_an_event_names_its_object_source_and_time(world):
     assert event["firstTimestamp"] == "2026-01-01T00:00:00Z"
 
 
-def test_events_of_cluster_scoped_objects_are_kept_in_default(world):
+def test_event_for_a_cluster_scoped_object_uses_the_default_namespace(world):
     w = world().start()
     w.record(obj=NODE)
     w.settled()
@@ -121,7 +121,7 @@ def test_events_of_cluster_scoped_objects_are_kept_in_default(world):
 
 
 @pytest.mark.requirement("STATE-76", "RUNTIME-84")
-def test_a_repeat_raises_the_count_and_the_last_time_of_the_stored_event(world):
+def test_repeat_updates_the_count_and_last_timestamp(world):
     w = world().start()
     w.record()
     w.settled()
@@ -135,7 +135,7 @@ def test_a_repeat_raises_the_count_and_the_last_time_of_the_stored_event(world):
 
 
 @pytest.mark.requirement("RUNTIME-86")
-def test_a_repeat_of_an_event_that_expired_is_a_new_event(world):
+def test_repeat_of_an_expired_event_creates_a_new_one(world):
     w = world().start()
     w.record()
     w.settled()
@@ -146,7 +146,7 @@ def test_a_repeat_of_an_event_that_expired_is_a_new_event(world):
 
 
 @pytest.mark.requirement("STATE-76", "RUNTIME-84")
-def test_the_tenth_different_message_of_a_reason_is_combined(world):
+def test_similar_events_are_aggregated_from_the_tenth_message(world):
     w = world().start()
     for number in range(12):
         w.record(f"message {number}")
@@ -158,7 +158,7 @@ def test_the_tenth_different_message_of_a_reason_is_combined(world):
 
 
 @pytest.mark.requirement("RUNTIME-84")
-def test_after_a_quiet_window_messages_stand_alone_again(world):
+def test_aggregation_resets_after_the_window(world):
     w = world().start()
     for number in range(9):
         w.record(f"message {number}")
@@ -170,7 +170,7 @@ def test_after_a_quiet_window_messages_stand_alone_again(world):
 
 
 @pytest.mark.requirement("RUNTIME-85")
-def test_of_a_burst_about_one_object_25_are_written_and_one_more_every_five_minutes(world):
+def test_object_is_limited_to_25_events_then_one_every_five_minutes(world):
     w = world().start()
     for number in range(30):
         w.record(reason=f"Reason{number}")
@@ -188,7 +188,7 @@ def test_of_a_burst_about_one_object_25_are_written_and_one_more_every_five_minu
 
 
 @pytest.mark.requirement("RUNTIME-86")
-def test_a_server_that_is_away_gets_the_event_later_and_once(world):
+def test_event_is_retried_and_counted_once_after_an_outage(world):
     w = world().start()
     w.api.fail = [TransportError("away"), TransportError("away"), None]
     w.record()
@@ -204,7 +204,7 @@ def test_a_server_that_is_away_gets_the_event_later_and_once(world):
 
 
 @pytest.mark.requirement("RUNTIME-86")
-def test_after_twelve_tries_the_event_is_given_up(world):
+def test_event_is_dropped_after_twelve_attempts(world):
     w = world().start()
     w.api.fail = [TransportError("away")] * 12
     with structlog.testing.capture_logs():
@@ -221,7 +221,7 @@ def test_after_twelve_tries_the_event_is_given_up(world):
 
 
 @pytest.mark.requirement("RUNTIME-86")
-def test_what_the_server_refuses_is_not_tried_again(world):
+def test_denied_event_is_not_retried(world):
     w = world().start()
     w.api.fail = [ForbiddenError("namespace ns is being terminated", status=403)]
     with structlog.testing.capture_logs() as logs:
@@ -232,7 +232,7 @@ def test_what_the_server_refuses_is_not_tried_again(world):
 
 
 @pytest.mark.requirement("RUNTIME-83")
-def test_a_full_queue_drops_without_blocking(world):
+def test_full_queue_drops_events_without_blocking(world):
     w = world(queue_size=3)
     with structlog.testing.capture_logs():
         for number in range(5):
@@ -243,7 +243,7 @@ def test_a_full_queue_drops_without_blocking(world):
     assert [event["reason"] for event in w.api.events] == ["R0", "R1", "R2"]
 
 
-def test_what_is_queued_at_the_end_is_still_written_and_later_events_are_ignored(world):
+def test_stop_writes_queued_events_and_ignores_later_ones(world):
     w = world()
     w.record()
     w.stop.set()
@@ -254,7 +254,7 @@ def test_what_is_queued_at_the_end_is_still_written_and_later_events_are_ignored
     assert len(w.recorder._queue) == 0
 
 
-def test_a_message_is_cut_to_what_the_server_takes(world):
+def test_long_message_is_truncated(world):
     w = world().start()
     w.record("x" * 5000)
     w.settled()
@@ -262,24 +262,24 @@ def test_a_message_is_cut_to_what_the_server_takes(world):
 
 
 @pytest.mark.requirement("RUNTIME-88")
-def test_an_event_with_the_same_dedupe_values_is_dropped_for_two_minutes_whatever_it_says(world):
+def test_same_dedupe_values_are_dropped_for_two_minutes(world):
     w = world().start()
 
-    def tell(message, *values):
+    def record(message, *values):
         w.recorder.event(JOB, "Normal", "Waiting", message, dedupe=values)
 
-    tell("for pod a since 1 s", "a")
-    tell("for pod a since 2 s", "a")
-    tell("for pod b since 1 s", "b")
+    record("for pod a since 1 s", "a")
+    record("for pod a since 2 s", "a")
+    record("for pod b since 1 s", "b")
     w.settled()
     assert [e["message"] for e in w.api.events] == ["for pod a since 1 s", "for pod b since 1 s"]
     w.clock.step(121)
-    tell("for pod a since 123 s", "a")
+    record("for pod a since 123 s", "a")
     w.settled()
     assert w.api.events[-1]["message"] == "for pod a since 123 s"
 
 
-def test_names_of_events_never_repeat(world):
+def test_event_names_are_unique(world):
     w = world().start()
     for number in range(5):
         w.record(reason=f"R{number}")

@@ -1,4 +1,4 @@
-"""The API server's time, kept on this machine's monotonic clock."""
+"""Tests the clock that follows the API server's time."""
 
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
@@ -25,33 +25,33 @@ def clock(base):
     return ServerClock(base)
 
 
-def error(clock, instant):
+def skew(clock, instant):
     return abs((clock.now() - instant).total_seconds())
 
 
-def test_until_a_reply_was_heard_it_is_the_machines_time(base, clock):
+def test_local_time_is_used_before_the_first_response(base, clock):
     assert clock.now() == NOON
     base.step(5)
     assert clock.now() == NOON + timedelta(seconds=5)
     assert clock.monotonic() == base.monotonic()
 
 
-def test_small_differences_are_left_alone(base, clock):
-    clock.heard(date(NOON - timedelta(seconds=1)), base.monotonic())
+def test_small_skew_is_not_corrected(base, clock):
+    clock.observe_date(date(NOON - timedelta(seconds=1)), base.monotonic())
     assert clock.now() == NOON
 
 
 @pytest.mark.parametrize("off", [-3650 * 86400, -3600, -4, 4, 3600, 3650 * 86400])
-def test_the_servers_time_replaces_a_wrong_one(base, clock, off):
+def test_large_skew_is_corrected(base, clock, off):
     server = NOON + timedelta(seconds=off)
-    clock.heard(date(server), base.monotonic())
-    assert error(clock, server) <= 1
+    clock.observe_date(date(server), base.monotonic())
+    assert skew(clock, server) <= 1
     base.step(100)
-    assert error(clock, server + timedelta(seconds=100)) <= 1
+    assert skew(clock, server + timedelta(seconds=100)) <= 1
 
 
-def test_a_jump_of_the_machines_clock_does_not_show(base, clock):
-    clock.heard(date(NOON), base.monotonic())
+def test_jump_of_the_local_wall_clock_has_no_effect(base, clock):
+    clock.observe_date(date(NOON), base.monotonic())
     base.set(NOON + timedelta(days=3650))
     assert clock.now() == NOON
     base.set(NOON - timedelta(hours=1))
@@ -59,39 +59,39 @@ def test_a_jump_of_the_machines_clock_does_not_show(base, clock):
     assert clock.now() == NOON + timedelta(seconds=1)
 
 
-def test_a_machine_that_slept_is_told_the_time_by_the_next_reply(base, clock):
-    """Monotonic time stands still meanwhile."""
+def test_time_is_corrected_after_a_suspend(base, clock):
+    """The monotonic clock does not advance while the machine is suspended."""
     later = NOON + timedelta(hours=8)
-    clock.heard(date(later), base.monotonic())
-    assert error(clock, later) <= 1
+    clock.observe_date(date(later), base.monotonic())
+    assert skew(clock, later) <= 1
 
 
-def test_who_waits_for_an_instant_hears_of_each_step_and_of_nothing_else(base, clock):
-    heard = []
-    clock.on_step(heard.append)
-    clock.heard(date(NOON), base.monotonic())
+def test_listeners_are_called_only_when_the_clock_steps(base, clock):
+    steps = []
+    clock.on_step(steps.append)
+    clock.observe_date(date(NOON), base.monotonic())
     base.step(100)
-    clock.heard(date(NOON + timedelta(seconds=101)), base.monotonic())
-    assert heard == []
-    clock.heard(date(NOON + timedelta(hours=8)), base.monotonic())
-    assert heard == [pytest.approx(8 * 3600 - 100, abs=1)]
-    assert error(clock, NOON + timedelta(hours=8)) <= 1
+    clock.observe_date(date(NOON + timedelta(seconds=101)), base.monotonic())
+    assert steps == []
+    clock.observe_date(date(NOON + timedelta(hours=8)), base.monotonic())
+    assert steps == [pytest.approx(8 * 3600 - 100, abs=1)]
+    assert skew(clock, NOON + timedelta(hours=8)) <= 1
 
 
-def test_a_reply_that_took_long_says_nothing(base, clock):
+def test_slow_response_is_ignored(base, clock):
     sent = base.monotonic()
     base.step(TOLERANCE + 60)
     before = clock.now()
-    clock.heard(date(NOON), sent)
+    clock.observe_date(date(NOON), sent)
     assert clock.now() == before
 
 
 @pytest.mark.parametrize("text", [None, "", "yesterday", "Wed, 04 Mar 2026 25:00:00 GMT"])
-def test_what_is_no_date_says_nothing(base, clock, text):
-    clock.heard(text, base.monotonic())
+def test_invalid_date_header_is_ignored(base, clock, text):
+    clock.observe_date(text, base.monotonic())
     assert clock.now() == NOON
 
 
-def test_waits_are_the_machines(base, clock):
+def test_sleep_uses_the_local_clock(base, clock):
     assert not clock.sleep(0)
     assert base.waiters == 0

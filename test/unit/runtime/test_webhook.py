@@ -1,4 +1,4 @@
-"""Webhook server: reviews in and out, TLS, certificates that change while it runs."""
+"""The webhook server: admission reviews, TLS and certificate rotation."""
 
 import base64
 import json
@@ -18,10 +18,10 @@ from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.client.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 from homelab_autoscaler.runtime.webhook import (
     CertificateError,
@@ -91,17 +91,17 @@ def post(server, path, body):
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_a_review_reaches_its_handler_and_is_answered_under_its_uid(server):
+def test_review_reaches_its_handler_and_the_response_repeats_its_uid(server):
     seen = []
 
     def handler(request):
         seen.append(request)
         return allow()
 
-    s = server(check=handler)
-    status, answer = post(s, "/check", review(subResource="status", dryRun=True, oldObject={"metadata": {}}))
+    webhook = server(check=handler)
+    status, reply_body = post(webhook, "/check", review(subResource="status", dryRun=True, oldObject={"metadata": {}}))
     assert status == 200
-    assert answer["response"] == {"uid": "r1", "allowed": True}
+    assert reply_body["response"] == {"uid": "r1", "allowed": True}
     (request,) = seen
     assert (request.operation, request.kind, request.resource, request.subresource) == (
         "CREATE",
@@ -115,11 +115,11 @@ def test_a_review_reaches_its_handler_and_is_answered_under_its_uid(server):
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_a_denial_names_its_fields_to_people_and_to_programs(server):
+def test_denial_lists_fields_in_the_message_and_in_the_causes(server):
     cause = FieldCause("spec.group", 'must be the name of a Group, such as "rack-1"')
-    s = server(check=lambda request: deny("the node is invalid", cause, warnings=["old field"]))
-    _, answer = post(s, "/check", review())
-    response = answer["response"]
+    webhook = server(check=lambda request: deny("the node is invalid", cause, warnings=["old field"]))
+    _, reply_body = post(webhook, "/check", review())
+    response = reply_body["response"]
     assert not response["allowed"]
     assert response["warnings"] == ["old field"]
     assert response["status"]["code"] == 422
@@ -131,7 +131,7 @@ def test_a_denial_names_its_fields_to_people_and_to_programs(server):
 
 
 @pytest.mark.requirement("FIELD-11")
-def test_the_log_says_of_a_denial_what_its_user_is_told(server, monkeypatch):
+def test_denial_is_logged_with_the_message_that_the_user_sees(server, monkeypatch):
     logged = LogCapture()
     log = structlog.wrap_logger(None, [logged], structlog.BoundLogger)
     monkeypatch.setattr("homelab_autoscaler.runtime.webhook.server._log", log)
@@ -139,69 +139,69 @@ def test_the_log_says_of_a_denial_what_its_user_is_told(server, monkeypatch):
     assert [(line["event"], line["message"]) for line in logged.entries] == [("denied", "spec.group: is taken")]
 
 
-def test_a_denial_without_a_field_is_forbidden(server):
-    s = server(check=lambda request: deny("not now"))
-    _, answer = post(s, "/check", review())
-    assert (answer["response"]["status"]["code"], answer["response"]["status"]["message"]) == (403, "not now")
+def test_denial_without_causes_is_forbidden(server):
+    webhook = server(check=lambda request: deny("not now"))
+    _, reply_body = post(webhook, "/check", review())
+    assert (reply_body["response"]["status"]["code"], reply_body["response"]["status"]["message"]) == (403, "not now")
 
 
-def test_a_denial_may_leave_its_reason_to_the_message_and_still_name_fields(server):
+def test_denial_can_omit_the_reason_and_still_list_causes(server):
     cause = FieldCause("spec.group", "is taken")
-    s = server(check=lambda request: Decision(allowed=False, causes=[cause], code=403, reason=""))
-    _, answer = post(s, "/check", review())
-    status = answer["response"]["status"]
+    webhook = server(check=lambda request: Decision(allowed=False, causes=[cause], code=403, reason=""))
+    _, reply_body = post(webhook, "/check", review())
+    status = reply_body["response"]["status"]
     assert (status["code"], status["message"]) == (403, "spec.group: is taken")
     assert "reason" not in status
     assert [entry["field"] for entry in status["details"]["causes"]] == ["spec.group"]
 
 
-def test_a_handler_that_cannot_judge_yet_leaves_the_decision_to_the_failure_policy(server):
+def test_handler_that_is_not_ready_returns_503(server):
     def early(request):
         raise NotReadyError("nothing was listed yet")
 
-    s = server(check=early)
-    status, answer = post(s, "/check", review())
+    webhook = server(check=early)
+    status, reply_body = post(webhook, "/check", review())
     assert status == 503
-    assert "nothing was listed yet" in str(answer)
-    assert s.metrics.registry.get_sample_value("controller_runtime_webhook_panics_total") == 0
+    assert "nothing was listed yet" in str(reply_body)
+    assert webhook.metrics.registry.get_sample_value("controller_runtime_webhook_panics_total") == 0
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_warnings_come_with_an_allowed_request_too(server):
-    s = server(check=lambda request: allow("mind the gap"))
-    _, answer = post(s, "/check", review())
-    assert answer["response"] == {"uid": "r1", "allowed": True, "warnings": ["mind the gap"]}
+def test_allowed_request_can_have_warnings(server):
+    webhook = server(check=lambda request: allow("mind the gap"))
+    _, reply_body = post(webhook, "/check", review())
+    assert reply_body["response"] == {"uid": "r1", "allowed": True, "warnings": ["mind the gap"]}
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_a_mutation_travels_as_an_encoded_json_patch(server):
+def test_mutation_is_returned_as_a_base64_json_patch(server):
     operations = [{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]
-    s = server(change=lambda request: mutate(operations))
-    _, answer = post(s, "/change", review())
-    assert answer["response"]["patchType"] == "JSONPatch"
-    assert json.loads(base64.b64decode(answer["response"]["patch"])) == operations
+    webhook = server(change=lambda request: mutate(operations))
+    _, reply_body = post(webhook, "/change", review())
+    assert reply_body["response"]["patchType"] == "JSONPatch"
+    assert json.loads(base64.b64decode(reply_body["response"]["patch"])) == operations
 
 
-def test_an_object_that_cannot_be_read_is_denied_with_its_fields(server):
-    s = server(check=lambda request: allow(request.decode(CoreNode).name))
+def test_invalid_object_is_denied_with_its_field_paths(server):
+    webhook = server(check=lambda request: allow(request.decode(CoreNode).name))
     bad = {"metadata": {"name": "n1"}, "spec": {"taints": [{"key": 5, "effect": "x"}]}}
-    _, answer = post(s, "/check", review(object=bad))
-    (cause,) = answer["response"]["status"]["details"]["causes"]
+    _, reply_body = post(webhook, "/check", review(object=bad))
+    (cause,) = reply_body["response"]["status"]["details"]["causes"]
     assert cause["field"] == "spec.taints[0].key"
-    _, answer = post(s, "/check", review(object=None))
-    assert "no object" in answer["response"]["status"]["message"]
+    _, reply_body = post(webhook, "/check", review(object=None))
+    assert "no object" in reply_body["response"]["status"]["message"]
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_a_handler_with_a_bug_answers_500_and_is_counted(server):
+def test_handler_exception_returns_500_and_is_counted(server):
     def broken(request):
         raise KeyError("bug")
 
-    s = server(check=broken)
+    webhook = server(check=broken)
     with structlog.testing.capture_logs():
-        status, _ = post(s, "/check", review())
+        status, _ = post(webhook, "/check", review())
     assert status == 500
-    value = s.metrics.registry.get_sample_value
+    value = webhook.metrics.registry.get_sample_value
     assert value("controller_runtime_webhook_panics_total") == 1
     assert value("controller_runtime_webhook_requests_total", {"webhook": "/check", "code": "500"}) == 1
     assert value("controller_runtime_webhook_requests_in_flight", {"webhook": "/check"}) == 0
@@ -216,20 +216,20 @@ def test_a_handler_with_a_bug_answers_500_and_is_counted(server):
         ({"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1"}, "no request"),
     ],
 )
-def test_what_is_no_review_is_refused_with_the_reason(server, body, text):
-    status, answer = post(server(check=lambda request: allow()), "/check", body)
+def test_malformed_review_returns_400_with_the_reason(server, body, text):
+    status, reply_body = post(server(check=lambda request: allow()), "/check", body)
     assert status == 400
-    assert text in answer
+    assert text in reply_body
 
 
-def test_an_unknown_path_is_not_found(server):
+def test_unknown_path_returns_404(server):
     assert post(server(), "/nowhere", review())[0] == 404
 
 
-def test_a_review_that_is_too_large_is_refused_unread(server):
-    s = server(check=lambda request: allow())
+def test_oversized_review_returns_413_without_being_read(server):
+    webhook = server(check=lambda request: allow())
     request = urllib.request.Request(
-        f"http://127.0.0.1:{s.port}/check", data=b"x", headers={"Content-Length": str(10**9)}, method="POST"
+        f"http://127.0.0.1:{webhook.port}/check", data=b"x", headers={"Content-Length": str(10**9)}, method="POST"
     )
     with pytest.raises(urllib.error.HTTPError) as caught:
         urllib.request.urlopen(request, timeout=5)
@@ -237,19 +237,19 @@ def test_a_review_that_is_too_large_is_refused_unread(server):
         assert caught.value.code == 413
 
 
-def test_paths_are_unique_and_absolute(server):
-    s = server(check=lambda request: allow())
+def test_register_rejects_duplicate_and_relative_paths(server):
+    webhook = server(check=lambda request: allow())
     for path in ("/check", "relative"):
         with pytest.raises(ValueError, match="path of a webhook"):
-            s.register(path, lambda request: allow())
+            webhook.register(path, lambda request: allow())
 
 
-def test_field_paths_read_like_those_of_kubernetes():
+def test_field_path_uses_kubernetes_notation():
     assert field_path(("spec", "volumes", 0, "name")) == "spec.volumes[0].name"
 
 
 @pytest.mark.requirement("RUNTIME-92")
-def test_readiness_follows_the_server_and_its_certificate():
+def test_readiness_requires_a_running_server_and_a_valid_certificate():
     clock = FakeClock()
     certificates = MountedCertificates.__new__(MountedCertificates)
     server = WebhookServer("127.0.0.1:0", None, clock, Metrics())
@@ -268,13 +268,11 @@ def test_readiness_follows_the_server_and_its_certificate():
     thread.join(5)
 
 
-# --- certificates -----------------------------------------------------------------------------------------------------
-
 DAY = timedelta(days=1)
 
 
-def served_by(port, authority, name="localhost"):
-    """The PEM certificate that a verifying client is shown."""
+def served_certificate(port, authority, name="localhost"):
+    """Connect with verification against `authority` and return the server's PEM certificate."""
     context = ssl.create_default_context(cadata=authority.decode())
     connection = HTTPSConnection("127.0.0.1", port, timeout=5, context=context)
     connection._context.check_hostname = False
@@ -291,7 +289,7 @@ def write_pair(directory, pair):
 
 
 @pytest.mark.requirement("RUNTIME-91")
-def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
+def test_mounted_certificate_is_reloaded_without_a_restart(server, tmp_path):
     now = SystemClock().now()
     authority = create_ca("test", now, DAY)
     first, second = (issue_server_certificate(authority, ["localhost"], now, DAY) for _ in range(2))
@@ -302,18 +300,18 @@ def test_mounted_certificates_are_picked_up_without_a_restart(server, tmp_path):
     thread = threading.Thread(target=certificates.run, args=(stop,))
     thread.start()
     clock.wait_for_waiters()
-    s = server(certificates, check=lambda request: allow())
-    assert served_by(s.port, authority.certificate) == first.certificate.decode().strip()
+    webhook = server(certificates, check=lambda request: allow())
+    assert served_certificate(webhook.port, authority.certificate) == first.certificate.decode().strip()
     write_pair(tmp_path, second)
     clock.step(10)
     clock.wait_for_waiters()
-    assert served_by(s.port, authority.certificate) == second.certificate.decode().strip()
+    assert served_certificate(webhook.port, authority.certificate) == second.certificate.decode().strip()
     stop.set()
     thread.join(5)
 
 
 @pytest.mark.requirement("RUNTIME-91")
-def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
+def test_partially_written_key_pair_keeps_the_old_pair_in_use(tmp_path):
     now = SystemClock().now()
     authority = create_ca("test", now, DAY)
     good, other = (issue_server_certificate(authority, ["localhost"], now, DAY) for _ in range(2))
@@ -333,7 +331,7 @@ def test_a_pair_that_is_half_written_leaves_the_old_one_in_use(tmp_path):
 
 
 @pytest.mark.requirement("RUNTIME-92")
-def test_an_expired_certificate_is_not_ready(tmp_path):
+def test_expired_certificate_fails_the_readiness_check(tmp_path):
     clock = FakeClock()
     authority = create_ca("test", clock.now(), DAY)
     write_pair(tmp_path, issue_server_certificate(authority, ["localhost"], clock.now(), DAY))
@@ -347,8 +345,8 @@ def test_an_expired_certificate_is_not_ready(tmp_path):
         certificates.check()
 
 
-class Api:
-    """Secrets and webhook configurations by name."""
+class FakeClient:
+    """A fake client that stores Secrets and webhook configurations."""
 
     def __init__(self):
         self.stored = {}
@@ -394,7 +392,7 @@ class Api:
 
 @pytest.fixture
 def managed():
-    api, clock = Api(), FakeClock()
+    api, clock = FakeClient(), FakeClock()
     api.stored[(ValidatingWebhookConfiguration, "hooks")] = {
         "metadata": {"name": "hooks", "resourceVersion": "0"},
         "webhooks": [{"name": "a.example", "clientConfig": {"service": {"name": "s"}}}, {"name": "b.example"}],
@@ -409,7 +407,7 @@ def managed():
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_made_certificates_are_stored_injected_and_served(managed, server):
+def test_generated_certificate_is_stored_and_its_ca_is_injected_once(managed, server):
     api, _, make = managed
     certificates = make()
     certificates.ensure()
@@ -422,17 +420,17 @@ def test_made_certificates_are_stored_injected_and_served(managed, server):
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_the_api_server_trusts_what_is_served(managed, server):
+def test_injected_ca_bundle_verifies_the_served_certificate(managed, server):
     api, clock, make = managed
     clock.set(SystemClock().now())
     certificates = make()
     certificates.ensure()
-    s = server(certificates, check=lambda request: allow())
-    assert served_by(s.port, api.bundle()) == certificates.pair.certificate.decode().strip()
+    webhook = server(certificates, check=lambda request: allow())
+    assert served_certificate(webhook.port, api.bundle()) == certificates.pair.certificate.decode().strip()
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_replicas_share_one_authority(managed):
+def test_replicas_share_one_ca(managed):
     api, _, make = managed
     one, two = make(), make()
     api.race = one.ensure
@@ -442,7 +440,7 @@ def test_replicas_share_one_authority(managed):
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_the_serving_certificate_is_renewed_after_two_thirds_of_its_life(managed):
+def test_serving_certificate_is_renewed_after_two_thirds_of_its_lifetime(managed):
     api, clock, make = managed
     certificates = make()
     certificates.ensure()
@@ -458,7 +456,7 @@ def test_the_serving_certificate_is_renewed_after_two_thirds_of_its_life(managed
 
 @pytest.mark.requirement("OPS-4")
 @pytest.mark.parametrize("days", [100, 4000])
-def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed, days):
+def test_certificates_that_expired_during_downtime_are_reissued_at_startup(managed, days):
     api, clock, make = managed
     make().ensure()
     clock.step(days * DAY)
@@ -471,21 +469,21 @@ def test_what_expired_while_everything_was_off_is_made_anew_at_the_start(managed
 
 
 @pytest.mark.requirement("OPS-4")
-def test_a_certificate_from_a_clock_that_was_ahead_is_made_anew_but_none_from_before_its_authority(managed):
+def test_not_yet_valid_certificate_is_reissued_unless_the_clock_predates_the_ca(managed):
     _, clock, make = managed
     certificates = make()
     for days in (0, 300, -299):
         clock.step(days * DAY)
         certificates.ensure()
         certificates.check()
-    mended = certificates.pair
+    reissued = certificates.pair
     clock.step(-1000 * DAY)
     certificates.ensure()
-    assert certificates.pair == mended
+    assert certificates.pair == reissued
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(managed):
+def test_old_ca_stays_in_the_bundle_until_it_expires(managed):
     api, clock, make = managed
     certificates = make()
     certificates.ensure()
@@ -500,7 +498,7 @@ def test_a_new_authority_is_trusted_beside_the_old_one_until_that_has_run_out(ma
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_a_secret_that_somebody_broke_is_made_anew(managed):
+def test_corrupt_secret_is_regenerated(managed):
     api, _, make = managed
     make().ensure()
     (secret,) = [body for (kind, _), body in api.stored.items() if kind.__name__ == "Secret"]
@@ -523,7 +521,7 @@ def test_certificate_from_another_ca_is_replaced(managed):
     certificates.pair.parse().verify_directly_issued_by(x509.load_pem_x509_certificate(api.bundle()))
 
 
-def test_another_name_for_the_service_leads_to_another_certificate(managed):
+def test_changed_service_name_reissues_the_certificate(managed):
     api, clock, make = managed
     make().ensure()
     options = ManagedCertificatesOptions(namespace="ns", secret="certs", names=["other.ns.svc"])
@@ -533,7 +531,7 @@ def test_another_name_for_the_service_leads_to_another_certificate(managed):
 
 
 @pytest.mark.requirement("RUNTIME-90")
-def test_a_bundle_that_was_wiped_comes_back(managed):
+def test_deleted_ca_bundle_is_restored(managed):
     api, clock, make = managed
     certificates = make()
     stop = StopSignal()
@@ -551,7 +549,7 @@ def test_a_bundle_that_was_wiped_comes_back(managed):
     thread.join(5)
 
 
-def test_no_private_key_stays_in_a_file(managed, tmp_path, monkeypatch):
+def test_no_private_key_is_left_in_a_temporary_file(managed, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr("tempfile.tempdir", None)
     _, _, make = managed

@@ -2,8 +2,8 @@ from fractions import Fraction
 
 import pytest
 
-from kube_sandbox.quantity import parse_quantity
-from kube_sandbox.scheduling.fit import choose, obstacles, pod_requests, state_of
+from kube_sandbox.apimachinery.quantity import parse_quantity
+from kube_sandbox.scheduling.fit import node_state, pod_requests, select_node, unfit_reasons
 
 
 def node(name="n1", labels=None, taints=(), *, unschedulable=False, **allocatable):
@@ -68,40 +68,40 @@ def test_requests_are_summed_and_a_big_init_container_counts():
 
 
 def test_a_small_pod_fits_on_an_empty_node():
-    assert obstacles(pod("1", "1Gi"), state_of(node(), [])) == []
+    assert unfit_reasons(pod("1", "1Gi"), node_state(node(), [])) == []
 
 
 def test_each_missing_resource_is_named():
-    found = obstacles(pod("8", "100Gi"), state_of(node(), []))
+    found = unfit_reasons(pod("8", "100Gi"), node_state(node(), []))
     assert found == ["Insufficient cpu", "Insufficient memory"]
 
 
 def test_a_node_takes_no_more_pods_than_it_says():
-    state = state_of(node(pods="1"), [pod()])
-    assert obstacles(pod(), state) == ["Too many pods"]
+    state = node_state(node(pods="1"), [pod()])
+    assert unfit_reasons(pod(), state) == ["Too many pods"]
 
 
 def test_finished_pods_use_nothing():
     done = {**pod("4"), "status": {"phase": "Succeeded"}}
-    assert obstacles(pod("4"), state_of(node(), [done])) == []
+    assert unfit_reasons(pod("4"), node_state(node(), [done])) == []
 
 
 def test_a_resource_that_the_node_has_not_is_missing():
     want = {"spec": {"containers": [{"resources": {"requests": {"nvidia.com/gpu": "1"}}}]}}
-    assert obstacles(want, state_of(node(), [])) == ["Insufficient nvidia.com/gpu"]
+    assert unfit_reasons(want, node_state(node(), [])) == ["Insufficient nvidia.com/gpu"]
 
 
 def test_a_cordoned_node_takes_only_pods_that_tolerate_it():
-    cordoned = state_of(node(unschedulable=True), [])
-    assert obstacles(pod(), cordoned) == ["node(s) were unschedulable"]
+    cordoned = node_state(node(unschedulable=True), [])
+    assert unfit_reasons(pod(), cordoned) == ["node(s) were unschedulable"]
     tolerant = pod(tolerations=[{"key": "node.kubernetes.io/unschedulable", "operator": "Exists"}])
-    assert obstacles(tolerant, cordoned) == []
+    assert unfit_reasons(tolerant, cordoned) == []
 
 
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_an_untolerated_taint_is_named(effect):
-    state = state_of(node(taints=[{"key": "k", "value": "v", "effect": effect}]), [])
-    assert obstacles(pod(), state) == ["node(s) had untolerated taint {k: v}"]
+    state = node_state(node(taints=[{"key": "k", "value": "v", "effect": effect}]), [])
+    assert unfit_reasons(pod(), state) == ["node(s) had untolerated taint {k: v}"]
 
 
 @pytest.mark.parametrize(
@@ -114,8 +114,8 @@ def test_an_untolerated_taint_is_named(effect):
     ],
 )
 def test_a_matching_toleration_lets_a_pod_in(toleration):
-    state = state_of(node(taints=[{"key": "k", "value": "v", "effect": "NoSchedule"}]), [])
-    assert obstacles(pod(tolerations=[toleration]), state) == []
+    state = node_state(node(taints=[{"key": "k", "value": "v", "effect": "NoSchedule"}]), [])
+    assert unfit_reasons(pod(tolerations=[toleration]), state) == []
 
 
 @pytest.mark.parametrize(
@@ -127,18 +127,18 @@ def test_a_matching_toleration_lets_a_pod_in(toleration):
     ],
 )
 def test_another_toleration_does_not_help(toleration):
-    state = state_of(node(taints=[{"key": "k", "value": "v", "effect": "NoSchedule"}]), [])
-    assert obstacles(pod(tolerations=[toleration]), state)
+    state = node_state(node(taints=[{"key": "k", "value": "v", "effect": "NoSchedule"}]), [])
+    assert unfit_reasons(pod(tolerations=[toleration]), state)
 
 
 def test_prefer_no_schedule_does_not_keep_a_pod_away():
-    assert obstacles(pod(), state_of(node(taints=[{"key": "k", "effect": "PreferNoSchedule"}]), [])) == []
+    assert unfit_reasons(pod(), node_state(node(taints=[{"key": "k", "effect": "PreferNoSchedule"}]), [])) == []
 
 
 def test_a_node_selector_must_match():
     want = pod(nodeSelector={"disk": "ssd"})
-    assert obstacles(want, state_of(node(), [])) == ["node(s) didn't match Pod's node affinity/selector"]
-    assert obstacles(want, state_of(node(labels={"disk": "ssd"}), [])) == []
+    assert unfit_reasons(want, node_state(node(), [])) == ["node(s) didn't match Pod's node affinity/selector"]
+    assert unfit_reasons(want, node_state(node(labels={"disk": "ssd"}), [])) == []
 
 
 @pytest.mark.parametrize(
@@ -155,22 +155,24 @@ def test_a_node_selector_must_match():
     ],
 )
 def test_required_affinity_is_applied(term, fits):
-    found = obstacles(pod(affinity=affinity(term)), state_of(node(labels={"a": "1"}), []))
+    found = unfit_reasons(pod(affinity=affinity(term)), node_state(node(labels={"a": "1"}), []))
     assert (found == []) is fits
 
 
 def test_the_emptiest_fitting_node_is_chosen_and_ties_go_by_name():
-    busy, idle = state_of(node("a"), [pod("3")]), state_of(node("b"), [])
-    assert choose(pod("1"), [busy, idle])[0] is idle
-    assert choose(pod("1"), [state_of(node("y"), []), state_of(node("x"), [])])[0].node["metadata"]["name"] == "x"
+    busy, idle = node_state(node("a"), [pod("3")]), node_state(node("b"), [])
+    assert select_node(pod("1"), [busy, idle])[0] is idle
+    assert (
+        select_node(pod("1"), [node_state(node("y"), []), node_state(node("x"), [])])[0].node["metadata"]["name"] == "x"
+    )
 
 
 def test_the_message_counts_reasons_over_all_nodes():
-    states = [state_of(node("a"), []), state_of(node("b", unschedulable=True), []), state_of(node("c"), [])]
-    found, why = choose(pod("8"), states)
+    states = [node_state(node("a"), []), node_state(node("b", unschedulable=True), []), node_state(node("c"), [])]
+    found, why = select_node(pod("8"), states)
     assert found is None
     assert why == "0/3 nodes are available: 1 node(s) were unschedulable, 2 Insufficient cpu."
 
 
 def test_without_nodes_the_message_says_so():
-    assert choose(pod(), []) == (None, "no nodes available to schedule pods")
+    assert select_node(pod(), []) == (None, "no nodes available to schedule pods")

@@ -2,9 +2,9 @@ import asyncio
 
 import pytest
 
+from kube_sandbox.apimachinery.resources import CONFIG_MAPS
 from kube_sandbox.clock import ManualSandboxClock
-from kube_sandbox.informer import Informer
-from kube_sandbox.resources import CONFIG_MAPS
+from kube_sandbox.framework.informer import Informer
 
 
 def obj(name, version, uid="", **spec):

@@ -38,7 +38,7 @@ class Cluster:
         for _ in range(found.create):
             self.create()
             self.write()
-        for pod in found.withdraw:
+        for pod in found.delete_uncounted:
             self.release(pod)
             self.write()
             self.delete(pod)
@@ -46,14 +46,14 @@ class Cluster:
         for pod in found.delete:
             self.delete(pod)
             self.write()
-        if found.noted is not None:
-            self.job = {**self.job, "status": found.noted}
+        if found.interim_status is not None:
+            self.job = {**self.job, "status": found.interim_status}
             self.write()
-        for pod in found.release:
+        for pod in found.untrack:
             self.release(pod)
             self.write()
-        if found.settled is not None:
-            self.job = {**self.job, "status": found.settled}
+        if found.counted_status is not None:
+            self.job = {**self.job, "status": found.counted_status}
             self.write()
         return found
 

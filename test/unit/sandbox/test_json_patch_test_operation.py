@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from kube_sandbox.apiserver.semantics.json_patch import JsonPatchError, apply
+from kube_sandbox.apiserver.patch.json_patch import JsonPatchError, apply
 
 
 def test_a_key_that_is_not_there_equals_null_in_a_test():

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from kube_sandbox.client import HttpClient
-from kube_sandbox.kubeconfig import Context, read_kubeconfig
+from kube_sandbox.kubeconfig import KubeconfigContext, read_kubeconfig
 
 CONFIG = {
     "current-context": "home",
@@ -26,26 +26,26 @@ def test_the_current_context_stands_alone_with_the_content_of_its_files(tmp_path
     (tmp_path / "token").write_text("abc\n")
     (tmp_path / "config").write_text(yaml.safe_dump(CONFIG))
 
-    context = Context.of(read_kubeconfig(tmp_path / "config"), tmp_path)
+    context = KubeconfigContext.from_kubeconfig(read_kubeconfig(tmp_path / "config"), tmp_path)
 
     assert context.cluster == {"server": "https://house:6443", "certificate-authority-data": "Y2VydGlmaWNhdGU="}
     assert (context.user, context.namespace) == ({"token": "abc"}, "den")
-    assert Context.of(context.to_json()) == context
+    assert KubeconfigContext.from_kubeconfig(context.to_json()) == context
     assert "secret" not in str(context.to_json())
 
 
 def test_a_file_that_is_not_there_is_named(tmp_path):
     with pytest.raises(ValueError, match=r"pki/ca\.crt: No such file"):
-        Context.of(CONFIG, tmp_path)
+        KubeconfigContext.from_kubeconfig(CONFIG, tmp_path)
 
 
 def test_somebody_else_is_impersonated_with_the_same_login():
-    context = Context({"server": "http://x"}, {"token": "abc"})
-    assert context.acting_as("jane", ("devs",)).user == {"token": "abc", "as": "jane", "as-groups": ["devs"]}
-    assert context.acting_as("jane").user == {"token": "abc", "as": "jane"}
+    context = KubeconfigContext({"server": "http://x"}, {"token": "abc"})
+    assert context.impersonating("jane", ("devs",)).user == {"token": "abc", "as": "jane", "as-groups": ["devs"]}
+    assert context.impersonating("jane").user == {"token": "abc", "as": "jane"}
 
 
 def test_a_login_by_a_plugin_is_refused_and_named():
-    context = Context({"server": "https://x"}, {"exec": {"command": "aws"}})
+    context = KubeconfigContext({"server": "https://x"}, {"exec": {"command": "aws"}})
     with pytest.raises(ValueError, match=r"'exec'.*use a token"):
         HttpClient.from_kubeconfig(context.to_json())

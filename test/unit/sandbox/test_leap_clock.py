@@ -58,7 +58,7 @@ def test_the_wall_clock_is_put_right_without_waking_anybody():
         waiting = asyncio.create_task(clock.sleep(7200))
         await clock.advance(3600)
         assert clock.now() - datetime.now(UTC) > timedelta(minutes=59)
-        clock.put_right()
+        clock.reset_wall_clock()
         assert clock.now() - datetime.now(UTC) < timedelta(minutes=1)
         await clock.sleep(0)
         assert not waiting.done()

@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_sandbox.apiserver.semantics import fieldset, ownership
-from kube_sandbox.apiserver.semantics.ownership import Manager
-from kube_sandbox.apiserver.semantics.structural import shape_of_schema
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.apiserver.fieldmanager import fieldset, managed_fields
+from kube_sandbox.apiserver.fieldmanager.managed_fields import FieldManager
+from kube_sandbox.apiserver.schema.structural import shape_of_schema
 
 SHAPE = shape_of_schema(
     {
@@ -48,7 +48,7 @@ steps = st.lists(st.tuples(st.sampled_from(["one", "two", "three"]), configs), m
 
 def apply(live, config, owners, name, *, force=True):
     config = copy.deepcopy(config)
-    return ownership.apply(live, config, SHAPE, owners, Manager(name, "Apply"), "v1", "now", force=force)
+    return managed_fields.apply(live, config, SHAPE, owners, FieldManager(name, "Apply"), "v1", "now", force=force)
 
 
 def run(script):
@@ -65,7 +65,7 @@ def test_after_a_forced_apply_everything_applied_is_there(script, config):
     merged, _ = apply(copy.deepcopy(live), config, owners, "one")
     wanted = fieldset.fields_of(config, SHAPE)
     present = fieldset.fields_of(merged, SHAPE)
-    assert not wanted or fieldset.minus(wanted, present) in (None, {})
+    assert not wanted or fieldset.difference(wanted, present) in (None, {})
     assert merged.get("size") == config.get("size", merged.get("size"))
 
 
@@ -91,11 +91,15 @@ def test_when_all_managers_let_go_nothing_is_left(script):
 def test_union_minus_and_intersection_agree(one, other):
     left, right = fieldset.fields_of(one, SHAPE), fieldset.fields_of(other, SHAPE)
     both = fieldset.union(left, right)
-    assert set(fieldset.leaves(both)) >= set(fieldset.leaves(left)) | set(fieldset.leaves(right))
-    rest = fieldset.minus(left, right)
-    assert set(fieldset.leaves(rest or {})) == set(fieldset.leaves(left)) - set(fieldset.leaves(right))
+    assert set(fieldset.member_paths(both)) >= set(fieldset.member_paths(left)) | set(fieldset.member_paths(right))
+    rest = fieldset.difference(left, right)
+    assert set(fieldset.member_paths(rest or {})) == set(fieldset.member_paths(left)) - set(
+        fieldset.member_paths(right)
+    )
     common = fieldset.intersection(left, right)
-    assert set(fieldset.leaves(common or {})) == set(fieldset.leaves(left)) & set(fieldset.leaves(right))
+    assert set(fieldset.member_paths(common or {})) == set(fieldset.member_paths(left)) & set(
+        fieldset.member_paths(right)
+    )
 
 
 @given(configs, configs)
@@ -125,6 +129,6 @@ def test_another_managers_value_is_a_conflict_and_the_same_value_is_shared():
 def test_a_plain_write_takes_fields_from_their_owner():
     live, owners = apply({}, {"size": 1, "words": {"a": "x"}}, {}, "one")
     new = {**live, "size": 2}
-    after = ownership.after_update(owners, live, new, SHAPE, Manager("plain", "Update"), "v1", "now")
-    assert after[Manager("plain", "Update")].fields == {"f:size": {}}
-    assert after[Manager("one", "Apply")].fields == {"f:words": {"f:a": {}}}
+    after = managed_fields.after_update(owners, live, new, SHAPE, FieldManager("plain", "Update"), "v1", "now")
+    assert after[FieldManager("plain", "Update")].fields == {"f:size": {}}
+    assert after[FieldManager("one", "Apply")].fields == {"f:words": {"f:a": {}}}

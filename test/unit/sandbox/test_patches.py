@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_sandbox.apiserver.builtin.types import shape_of
-from kube_sandbox.apiserver.semantics import json_patch, merge_patch, strategic_patch
+from kube_sandbox.apiserver.patch import json_patch, merge_patch, strategic_patch
 
 values = st.recursive(
     st.none() | st.booleans() | st.integers(-9, 9) | st.text("ab", max_size=3),

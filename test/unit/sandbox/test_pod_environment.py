@@ -4,7 +4,7 @@ import base64
 import pytest
 
 from kube_sandbox.kubelet.runtime import NotReadyYetError
-from kube_sandbox.podrunner.environment import PathMap, container_environment, expand
+from kube_sandbox.podrunner.environment import PathMap, container_environment, expand_variables
 
 POD = {
     "metadata": {"name": "p", "namespace": "n", "uid": "u", "labels": {"app": "x"}, "annotations": {"note": "y"}},
@@ -36,7 +36,7 @@ def environment(container, base=None):
     ],
 )
 def test_references_are_expanded_as_kubernetes_does(text, result):
-    assert expand(text, {"A": "1", "B": "2"}) == result
+    assert expand_variables(text, {"A": "1", "B": "2"}) == result
 
 
 def test_later_variables_may_use_earlier_ones():

@@ -89,7 +89,7 @@ def test_following_ends_when_the_container_ends_and_misses_nothing(store):
         assert not reading.done()
         writer.feed(b"end")
         writer.close()
-        store.ended("u", "c", 0)
+        store.mark_complete("u", "c", 0)
         async with asyncio.timeout(10):
             return await reading
 
@@ -101,7 +101,7 @@ def test_following_an_ended_container_returns_at_once(store):
         writer = store.writer("u", "c", 0)
         writer.feed(b"a\n")
         writer.close()
-        store.ended("u", "c", 0)
+        store.mark_complete("u", "c", 0)
         async with asyncio.timeout(10):
             return await collect(store, LogQuery(follow=True))
 

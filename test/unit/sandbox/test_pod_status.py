@@ -3,7 +3,7 @@ from datetime import UTC, datetime
 import pytest
 
 from kube_sandbox.kubelet.pod_status import ContainerState, pod_phase, pod_status
-from kube_sandbox.kubelet.runtime import Exit
+from kube_sandbox.kubelet.runtime import ContainerExit
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -11,7 +11,7 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 def state(code=None, *, waiting=False, ready=False, restarts=0):
     found = ContainerState("c", waiting=("ContainerCreating", "") if waiting else None, ready=ready, restarts=restarts)
     found.started_at = NOW
-    found.exit = Exit(code, NOW) if code is not None else None
+    found.exit = ContainerExit(code, NOW) if code is not None else None
     return found
 
 
@@ -82,7 +82,7 @@ def test_a_pod_waits_for_its_init_containers():
 
 def test_a_restarted_container_shows_how_it_ended_before():
     one = state(restarts=1)
-    one.last = Exit(3, NOW)
+    one.last_exit = ContainerExit(3, NOW)
     entry = status({}, [one])["containerStatuses"][0]
     assert entry["restartCount"] == 1
     assert entry["lastState"]["terminated"]["exitCode"] == 3

@@ -9,7 +9,7 @@ from kube_sandbox.clock import SystemSandboxClock
 from kube_sandbox.kubelet.runtime import StartError
 from kube_sandbox.podrunner.logs import LogQuery, LogStore
 from kube_sandbox.podrunner.process import start_process
-from kube_sandbox.testing.waiting import eventually
+from kube_sandbox.testing.sync import eventually
 
 
 class Workshop:
@@ -22,7 +22,7 @@ class Workshop:
     async def start(self, *argv, env=None):
         def end():
             self.ended = True
-            self.store.ended("u", "c", 0)
+            self.store.mark_complete("u", "c", 0)
 
         return await start_process(
             list(argv),
@@ -30,8 +30,8 @@ class Workshop:
             directory=self.path,
             writer=self.store.writer("u", "c", 0),
             clock=self.clock,
-            last_words=self.path / "termination-log",
-            ended=end,
+            termination_log=self.path / "termination-log",
+            on_exit=end,
         )
 
     async def output(self):

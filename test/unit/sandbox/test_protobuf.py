@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from protobuf import data as field
-from protobuf import envelope
+from sandbox_helpers.protobuf import bytes_field as field
+from sandbox_helpers.protobuf import envelope
 
-from kube_sandbox.apiserver.builtin.types import TABLE, shape_of
-from kube_sandbox.apiserver.semantics.decode import decode
-from kube_sandbox.apiserver.semantics.protobuf import ProtobufError, read_protobuf
+from kube_sandbox.apiserver.builtin.types import TYPE_TABLE, shape_of
+from kube_sandbox.apiserver.serializer.decode import decode
+from kube_sandbox.apiserver.serializer.protobuf import ProtobufError, read_protobuf
 
 # Bodies as client-go 0.36 sends them, and what the same objects are in its JSON.
 RECORDED = json.loads(Path(__file__).with_name("protobuf_bodies.json").read_text())
@@ -40,7 +40,7 @@ def test_a_body_of_a_go_client_becomes_what_go_writes_as_json(case):
     assert decode(found, shape_of(f"{package}.{found['kind']}"), "", []) == case["object"]
 
 
-KINDS = sorted({name.rpartition(".")[::2] for name in TABLE})
+KINDS = sorted({name.rpartition(".")[::2] for name in TYPE_TABLE})
 
 
 @given(st.binary(max_size=60), st.sampled_from([("", ""), ("none.v1", "None"), *KINDS]))

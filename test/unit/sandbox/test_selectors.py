@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_sandbox.apiserver.semantics.selectors import from_object, parse_fields, parse_labels
-from kube_sandbox.status import ApiStatusError
+from kube_sandbox.apimachinery.status import ApiStatusError
+from kube_sandbox.apiserver.registry.selectors import label_selector_from_json, parse_fields, parse_labels
 
 
 @contextlib.contextmanager
@@ -78,7 +78,7 @@ def test_a_field_selector_compares_every_term_and_reads_the_object_only_when_it_
 
 
 def test_a_selector_object_without_terms_matches_everything_and_none_matches_nothing():
-    assert from_object({}).matches({})
-    assert from_object(None) is None
-    selector = from_object({"matchExpressions": [{"key": "app", "operator": "NotIn", "values": ["x"]}]})
+    assert label_selector_from_json({}).matches({})
+    assert label_selector_from_json(None) is None
+    selector = label_selector_from_json({"matchExpressions": [{"key": "app", "operator": "NotIn", "values": ["x"]}]})
     assert not selector.matches(LABELS)

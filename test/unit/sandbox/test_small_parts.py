@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_sandbox.apiserver.faults import Fault
-from kube_sandbox.apiserver.presentation.ages import age, human
+from kube_sandbox.apiserver.presentation.durations import format_age, format_duration
 from kube_sandbox.apiserver.presentation.jsonpath import find
-from kube_sandbox.apiserver.semantics.body import duplicate_fields
+from kube_sandbox.apiserver.serializer.body import duplicate_fields
 from kube_sandbox.clock import ManualSandboxClock
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -34,9 +34,9 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
     ],
 )
 def test_ages_get_coarser_as_they_grow(seconds, text):
-    assert human(seconds) == text
+    assert format_duration(seconds) == text
     moment = (NOW - timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%SZ")
-    assert age(moment, NOW) == text
+    assert format_age(moment, NOW) == text
 
 
 @pytest.mark.parametrize(
@@ -112,4 +112,4 @@ def test_sleepers_of_a_manual_clock_wake_in_order_at_their_own_instants():
 )
 def test_a_fault_that_makes_no_sense_says_which_field_and_why(body, words):
     with pytest.raises(ValueError, match=words):
-        Fault.of(body)
+        Fault.from_json(body)

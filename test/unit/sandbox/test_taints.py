@@ -1,7 +1,7 @@
 import pytest
 
-from kube_sandbox.controllers.node_lifecycle import wanted_taints
-from kube_sandbox.taints import allowed_seconds
+from kube_sandbox.apimachinery.taints import toleration_seconds
+from kube_sandbox.controllers.node_lifecycle import desired_taints
 
 NOW = "2026-01-01T00:00:00Z"
 
@@ -32,29 +32,29 @@ def told(taints):
     ],
 )
 def test_conditions_and_cordon_become_taints(found, taints):
-    assert told(wanted_taints(found, NOW)) == taints
+    assert told(desired_taints(found, NOW)) == taints
 
 
 def test_a_ready_node_loses_the_taints_of_its_silence():
-    before = wanted_taints(node("Unknown"), NOW)
-    assert wanted_taints(node("True", taints=before), NOW) == []
+    before = desired_taints(node("Unknown"), NOW)
+    assert desired_taints(node("True", taints=before), NOW) == []
 
 
 def test_taints_of_others_stay_in_their_place():
     mine = {"key": "example.dev/mine", "effect": "NoExecute"}
-    before = [mine, *wanted_taints(node("False"), NOW)]
-    assert wanted_taints(node("True", taints=before), NOW) == [mine]
+    before = [mine, *desired_taints(node("False"), NOW)]
+    assert desired_taints(node("True", taints=before), NOW) == [mine]
 
 
 def test_a_taint_that_is_there_keeps_the_time_at_which_it_was_added():
-    before = wanted_taints(node("False"), NOW)
-    assert wanted_taints(node("False", taints=before), "2027-01-01T00:00:00Z") == before
+    before = desired_taints(node("False"), NOW)
+    assert desired_taints(node("False", taints=before), "2027-01-01T00:00:00Z") == before
 
 
 def test_the_servers_own_taint_stays_until_the_first_status():
     given = [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]
-    assert wanted_taints(node(taints=given), NOW) == given
-    assert wanted_taints(node("True", taints=given), NOW) == []
+    assert desired_taints(node(taints=given), NOW) == given
+    assert desired_taints(node("True", taints=given), NOW) == []
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_the_servers_own_taint_stays_until_the_first_status():
     ],
 )
 def test_a_pod_may_stay_as_long_as_its_tolerations_say(tolerations, seconds):
-    assert allowed_seconds([{"key": "k", "effect": "NoExecute"}], tolerations) == seconds
+    assert toleration_seconds([{"key": "k", "effect": "NoExecute"}], tolerations) == seconds
 
 
 def test_of_two_taints_the_shorter_stay_counts():
@@ -78,8 +78,8 @@ def test_of_two_taints_the_shorter_stay_counts():
         {"key": "a", "operator": "Exists", "tolerationSeconds": 60},
         {"key": "b", "operator": "Exists", "tolerationSeconds": 10},
     ]
-    assert allowed_seconds(taints, tolerations) == 10.0
+    assert toleration_seconds(taints, tolerations) == 10.0
 
 
 def test_only_no_execute_drives_pods_away():
-    assert allowed_seconds([{"key": "k", "effect": "NoSchedule"}], []) is None
+    assert toleration_seconds([{"key": "k", "effect": "NoSchedule"}], []) is None

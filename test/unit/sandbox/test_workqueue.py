@@ -3,7 +3,7 @@ import asyncio
 import pytest
 
 from kube_sandbox.clock import ManualSandboxClock
-from kube_sandbox.workqueue import WorkQueue
+from kube_sandbox.framework.workqueue import WorkQueue
 
 
 def run(story):

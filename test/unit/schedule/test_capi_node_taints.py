@@ -7,8 +7,14 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, NodeTaint, ScheduledMachine
-from homelab_autoscaler.schedule.backend.capi_node import marked_patch, signed_patch, unmarked_patch
-from homelab_autoscaler.schedule.backend.node_taints import plan, recorded, without_ours
+from homelab_autoscaler.schedule.backend.capi.node import (
+    applied_taints,
+    plan_taints,
+    schedule_cleanup_patch,
+    uid_annotation_patch,
+    unmanaged_taints,
+    with_uid_annotation,
+)
 
 
 def taint(text):
@@ -47,36 +53,36 @@ def words(found):
     ],
 )
 def test_what_becomes_of_a_taint_follows_from_whose_it_is(wanted, present, ours, after, ours_after, conflicts):
-    found = plan(node(present, ours), [NodeTaint.model_validate(taint(text)) for text in wanted])
+    found = plan_taints(node(present, ours), [NodeTaint.model_validate(taint(text)) for text in wanted])
     assert words(found.taints) == after
-    assert words(found.ours) == ours_after
+    assert words(found.managed) == ours_after
     assert len(found.conflicts) == conflicts
 
 
 def test_the_same_key_with_another_effect_is_another_taint():
     wanted = [NodeTaint.model_validate(taint(text)) for text in ("a=1:NoSchedule", "a=2:NoExecute")]
-    assert words(plan(node(), wanted).taints) == ["a=1", "a=2"]
+    assert words(plan_taints(node(), wanted).taints) == ["a=1", "a=2"]
 
 
 def test_nothing_is_written_when_all_is_as_wanted_also_for_an_empty_value():
     wanted = [NodeTaint(key="a", value="", effect="NoSchedule")]
     found = node(["a"], ["a"])
-    assert plan(found, wanted).patch(found) == {}
+    assert plan_taints(found, wanted).patch(found) == {}
 
 
 def test_a_record_that_cannot_be_read_says_that_nothing_is_ours():
     for text in ("", "{}", "null", "[1]", '[{"key": "a"}]', "["):
         found = CoreNode.from_json({"metadata": {"name": "n", "annotations": {ANNOTATION_APPLIED_TAINTS: text}}})
-        assert recorded(found) == ()
+        assert applied_taints(found) == ()
 
 
 def test_taints_of_others_stay_when_ours_go():
-    assert words(without_ours(node(["a=1", "b", "c=9"], ["a=1", "c=1"]))) == ["b", "c=9"]
+    assert words(unmanaged_taints(node(["a=1", "b", "c=9"], ["a=1", "c=1"]))) == ["b", "c=9"]
 
 
 def test_conflicts_name_the_taints_and_the_patch_records_only_added_ones():
     found = node(["a=2", "b"], ["a=1"])
-    result = plan(found, [NodeTaint.model_validate(taint(text)) for text in ("b=1", "c")])
+    result = plan_taints(found, [NodeTaint.model_validate(taint(text)) for text in ("b=1", "c")])
     assert result.conflicts == (
         "taint a=2:NoSchedule was changed by somebody else and stays",
         "taint b:NoSchedule is somebody else's: wanted is taint b=1:NoSchedule",
@@ -92,11 +98,11 @@ def test_scheduled_machine_removes_its_taints_only_from_a_node_that_has_its_uid(
     found = node(["a", "b", names.TAINT_DRAINING, names.TAINT_RECLAIMED], ["a"])
     found.metadata.labels.update(labels)
     cordon, uid = {"spec": {"unschedulable": True}}, {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "sm"}}}
-    assert unmarked_patch(found, machine) == marked_patch(found, machine, {}) == {}
-    assert (signed_patch(found, machine), marked_patch(found, machine, cordon)) == (uid, cordon | uid)
+    assert schedule_cleanup_patch(found, machine) == with_uid_annotation(found, machine, {}) == {}
+    assert (uid_annotation_patch(found, machine), with_uid_annotation(found, machine, cordon)) == (uid, cordon | uid)
     found.metadata.annotations[ANNOTATION_MACHINE_UID] = "sm"
-    assert (signed_patch(found, machine), marked_patch(found, machine, cordon)) == ({}, cordon)
-    assert unmarked_patch(found, machine) == {
+    assert (uid_annotation_patch(found, machine), with_uid_annotation(found, machine, cordon)) == ({}, cordon)
+    assert schedule_cleanup_patch(found, machine) == {
         "metadata": {"annotations": {ANNOTATION_MACHINE_UID: None, ANNOTATION_APPLIED_TAINTS: None}},
         "spec": {"taints": [taint(text) for text in left]},
     }

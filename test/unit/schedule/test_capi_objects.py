@@ -7,18 +7,21 @@ import pytest
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
 from homelab_api.meta import ResourceInfo
-from homelab_autoscaler.schedule.backend.capi_find import Found
-from homelab_autoscaler.schedule.backend.capi_kinds import model_of
-from homelab_autoscaler.schedule.backend.capi_machine import (
-    Timeouts,
-    is_its_node,
+from homelab_autoscaler.schedule.backend.capi.discovery import model_for
+from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    DeletionTimeouts,
+    MachinePart,
+    belongs_to,
+    is_node_of_machine,
+    machine_manifest,
+    machine_node_name,
     machine_spec,
-    named_kinds,
-    node_name,
-    said,
+    owners_without_schedule,
+    referenced_kinds,
+    status_summary,
 )
-from homelab_autoscaler.schedule.backend.capi_objects import Part, freed, is_ours, machine_body
-from homelab_autoscaler.schedule.backend.capi_report import machine_ready, refs_of
+from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs
 
 VERSIONS = ("v1beta1", "v1beta2")
 LABELLED = {"labels": {LABEL_SCHEDULED_MACHINE: "web"}}
@@ -30,7 +33,7 @@ def scheduled(name="web", **spec):
 
 
 def machine(version, spec=None, status=None, **metadata):
-    kind = model_of(ResourceInfo("cluster.x-k8s.io", version, "Machine", "machines"))
+    kind = model_for(ResourceInfo("cluster.x-k8s.io", version, "Machine", "machines"))
     return kind.from_json({"metadata": {"name": "web", **metadata}, "spec": spec or {}, "status": status or {}})
 
 
@@ -56,22 +59,22 @@ def owned_by(uid, *, controller=True):
     ],
 )
 def test_an_object_is_ours_by_its_uid_else_by_its_owner_else_by_name_and_label(metadata, ours):
-    assert is_ours(machine("v1beta2", **metadata), scheduled(), "its machine") is ours
+    assert belongs_to(machine("v1beta2", **metadata), scheduled(), "its machine") is ours
 
 
 def test_no_owner_without_a_uid_makes_an_object_ours_while_there_is_no_machine():
-    assert not is_ours(machine("v1beta2", **owned_by("")), scheduled())
+    assert not belongs_to(machine("v1beta2", **owned_by("")), scheduled())
 
 
 def test_our_marks_win_over_those_of_the_template():
     template = {"labels": {LABEL_SCHEDULED_MACHINE: "x"}, "annotations": {ANNOTATION_MACHINE_UID: "x", "a": "b"}}
-    metadata = machine_body(scheduled(machineTemplate=template), {})["metadata"]
+    metadata = machine_manifest(scheduled(machineTemplate=template), {})["metadata"]
     assert metadata["annotations"] == {ANNOTATION_MACHINE_UID: "sm", "a": "b"}
     assert metadata["labels"][LABEL_SCHEDULED_MACHINE] == "web"
 
 
 def test_a_name_that_is_too_long_for_a_label_is_shortened_there_alone():
-    metadata = machine_body(scheduled("a" * 80), {})["metadata"]
+    metadata = machine_manifest(scheduled("a" * 80), {})["metadata"]
     assert metadata["name"] == "a" * 80
     assert len(metadata["labels"][LABEL_SCHEDULED_MACHINE]) == 63
 
@@ -79,7 +82,7 @@ def test_a_name_that_is_too_long_for_a_label_is_shortened_there_alone():
 def spec_in(version, drain=timedelta(minutes=2)):
     bootstrap = ObjectRef(api_version="bootstrap.cluster.x-k8s.io/v1beta1", kind="KubeadmConfig", name="web")
     chassis = ObjectRef(api_version="infrastructure.cluster.x-k8s.io/v1beta1", kind="Metal3Machine", name="web")
-    return machine_spec(version, bootstrap, chassis, "lab", Timeouts(drain))
+    return machine_spec(version, bootstrap, chassis, "lab", DeletionTimeouts(drain))
 
 
 @pytest.mark.requirement("SCHEDULE-56")
@@ -124,28 +127,33 @@ def test_a_machine_of_v1beta2():
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_machine_tells_what_it_consists_of(version):
-    kinds = [entry[:2] for entry in named_kinds(machine(version, spec_in(version)))]
+    kinds = [entry[:2] for entry in referenced_kinds(machine(version, spec_in(version)))]
     assert kinds == [
         ("bootstrap.cluster.x-k8s.io", "KubeadmConfig"),
         ("infrastructure.cluster.x-k8s.io", "Metal3Machine"),
     ]
-    assert named_kinds(machine(version, {"bootstrap": None, "infrastructureRef": "x"})) == (("", "", ""), ("", "", ""))
+    assert referenced_kinds(machine(version, {"bootstrap": None, "infrastructureRef": "x"})) == (
+        ("", "", ""),
+        ("", "", ""),
+    )
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_no_limit_is_never_written_and_only_what_differs_is_patched(version):
     """Cluster API reads 0 as no limit."""
-    shortest = Timeouts(timedelta()).to_spec(version)
+    shortest = DeletionTimeouts(timedelta()).to_spec(version)
     assert {"1s", 1} & {shortest.get("nodeDrainTimeout"), shortest.get("deletion", {}).get("nodeDrainTimeoutSeconds")}
     same = machine(version, spec_in(version))
-    assert Timeouts(timedelta(minutes=2)).missing(same) == {}
-    assert Timeouts(timedelta(minutes=3)).missing(same)
-    assert Timeouts(timedelta(minutes=2)).missing(machine(version)) == Timeouts(timedelta(minutes=2)).to_spec(version)
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(same) == {}
+    assert DeletionTimeouts(timedelta(minutes=3)).spec_patch(same)
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine(version)) == DeletionTimeouts(
+        timedelta(minutes=2)
+    ).to_spec(version)
 
 
 def test_a_duration_is_compared_by_its_length():
     spelt = machine("v1beta1", {**spec_in("v1beta1"), "nodeDrainTimeout": "120s", "nodeDeletionTimeout": "soon"})
-    assert Timeouts(timedelta(minutes=2)).missing(spelt) == {"nodeDeletionTimeout": "10s"}
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(spelt) == {"nodeDeletionTimeout": "10s"}
 
 
 @pytest.mark.parametrize(
@@ -162,8 +170,8 @@ def test_a_duration_is_compared_by_its_length():
 def test_a_node_is_the_machines_by_its_uid_or_its_provider_id_and_never_by_name_alone(ref, provider_id, its):
     node = CoreNode.from_json({"metadata": {"name": "n", "uid": "n-1"}, "spec": {"providerID": "metal://1"}})
     found = machine("v1beta1", {"providerID": provider_id}, {"nodeRef": ref})
-    assert node_name(found) == "n"
-    assert is_its_node(found, node) is its
+    assert machine_node_name(found) == "n"
+    assert is_node_of_machine(found, node) is its
 
 
 @pytest.mark.parametrize(
@@ -184,18 +192,18 @@ def test_a_node_is_the_machines_by_its_uid_or_its_provider_id_and_never_by_name_
     ],
 )
 def test_what_cluster_api_says_is_passed_on(status, words):
-    assert said(machine("v1beta2", status=status)) == words
+    assert status_summary(machine("v1beta2", status=status)) == words
 
 
 def test_timeouts_are_not_patched_when_the_machine_has_additional_ones():
     deletion = {**spec_in("v1beta2")["deletion"], "otherSeconds": 1}
-    assert Timeouts(timedelta(minutes=2)).missing(machine("v1beta2", {"deletion": deletion})) == {}
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine("v1beta2", {"deletion": deletion})) == {}
 
 
 def test_only_the_owner_reference_to_the_scheduled_machine_is_removed():
     other, own = (owned_by(uid)["ownerReferences"] for uid in ("other", "sm"))
-    assert freed(machine("v1beta2", ownerReferences=other), scheduled()) is None
-    assert freed(machine("v1beta2", ownerReferences=own + other), scheduled()) == other
+    assert owners_without_schedule(machine("v1beta2", ownerReferences=other), scheduled()) is None
+    assert owners_without_schedule(machine("v1beta2", ownerReferences=own + other), scheduled()) == other
 
 
 STUCK = 'Machine "web" is being deleted since {}, held by finalizers a, b (Running: draining): look at its provider'
@@ -216,22 +224,26 @@ def test_machine_ready_condition_follows_the_machine_and_its_node(make, deleted,
     progress = {"phase": "Running", "conditions": [{"type": "Deleting", "message": "draining"}]}
     body = machine("v1beta2", {}, progress, finalizers=["a", "b"], deletionTimestamp=deleted and make.at(deleted))
     node = make.node(ready) if ready else None
-    found = Found(((Part.MACHINE, body),), node=node, node_name=node.name if node else "")
-    result = machine_ready(scheduled(), found, make.now)
+    found = CapiObjects(((MachinePart.MACHINE, body),), node=node, node_name=node.name if node else "")
+    result = machine_ready_condition(scheduled(), found, make.now)
     assert (result.status, result.reason, result.message) == (status, reason, message)
 
 
 def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_cluster(make):
-    left = Found(left=make.node())
-    result = machine_ready(scheduled(), left, make.now)
+    left = CapiObjects(leftover_node=make.node())
+    result = machine_ready_condition(scheduled(), left, make.now)
     assert (result.status, result.message) == ("False", "there is no Machine; its node node-worker-01 is left behind")
-    assert refs_of(scheduled(), left).node.uid == "uid-node"
-    remote = Found(((Part.MACHINE, machine("v1beta2", {"providerID": "metal://1"})),), node_name="far", left=left.left)
-    refs = refs_of(scheduled(), remote)
+    assert status_refs(scheduled(), left).node.uid == "uid-node"
+    remote = CapiObjects(
+        ((MachinePart.MACHINE, machine("v1beta2", {"providerID": "metal://1"})),),
+        node_name="far",
+        leftover_node=left.leftover_node,
+    )
+    refs = status_refs(scheduled(), remote)
     assert (refs.node.name, refs.node.uid, refs.provider_id) == ("far", "", "metal://1")
-    assert machine_ready(scheduled(), remote, make.now).status == "Unknown"
+    assert machine_ready_condition(scheduled(), remote, make.now).status == "Unknown"
 
 
 def test_machine_without_a_status_points_to_its_cluster(make):
-    found = Found(((Part.MACHINE, machine("v1beta2", {"clusterName": "home"})),))
-    assert 'is there a Cluster "home"' in machine_ready(scheduled(), found, make.now).message
+    found = CapiObjects(((MachinePart.MACHINE, machine("v1beta2", {"clusterName": "home"})),))
+    assert 'is there a Cluster "home"' in machine_ready_condition(scheduled(), found, make.now).message

@@ -8,8 +8,8 @@ import pytest
 from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
 from homelab_autoscaler.runtime.client.transport import Reply
 from homelab_autoscaler.runtime.errors import BadRequestError, KindNotServedError, NotFoundError, UnavailableError
-from homelab_autoscaler.schedule.backend.capi_kinds import Kinds
-from homelab_autoscaler.schedule.backend.retries import Retries
+from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff
+from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
 
 
 def scheduled(generation=1, uid="sm"):
@@ -18,39 +18,41 @@ def scheduled(generation=1, uid="sm"):
 
 
 def fail(retries, machine, now):
-    return (retries.failed(machine, MachineReason.FOREIGN_OBJECT, "taken", now).again_at - now).total_seconds()
+    return (retries.record_failure(machine, MachineReason.FOREIGN_OBJECT, "taken", now).retry_at - now).total_seconds()
 
 
 @pytest.mark.requirement("SCHEDULE-57")
 def test_attempts_are_ten_seconds_apart_then_twice_as_much_each_time_up_to_five_minutes(clock):
-    retries = Retries()
+    retries = CreationBackoff()
     assert [fail(retries, scheduled(), clock.now()) for _ in range(7)] == [10, 20, 40, 80, 160, 300, 300]
 
 
 @pytest.mark.requirement("SCHEDULE-57")
 def test_a_new_spec_another_object_and_a_success_are_tried_at_once(clock):
-    retries, now = Retries(), clock.now()
+    retries, now = CreationBackoff(), clock.now()
     for _ in range(3):
         fail(retries, scheduled(), now)
-    assert retries.resting(scheduled(), now + timedelta(seconds=39))
-    assert not retries.resting(scheduled(), now + timedelta(seconds=40))
-    assert not retries.resting(scheduled(generation=2), now)
-    assert not retries.resting(scheduled(uid="other"), now)
+    assert retries.pending_failure(scheduled(), now + timedelta(seconds=39))
+    assert not retries.pending_failure(scheduled(), now + timedelta(seconds=40))
+    assert not retries.pending_failure(scheduled(generation=2), now)
+    assert not retries.pending_failure(scheduled(uid="other"), now)
     assert fail(retries, scheduled(generation=2), now) == 10
     retries.forget(scheduled())
-    assert not retries.resting(scheduled(generation=2), now)
+    assert not retries.pending_failure(scheduled(generation=2), now)
 
 
 def test_a_clock_that_is_put_back_makes_no_rest_longer(clock):
-    retries = Retries()
+    retries = CreationBackoff()
     fail(retries, scheduled(), clock.now())
-    assert not retries.resting(scheduled(), clock.now() - timedelta(hours=1))
+    assert not retries.pending_failure(scheduled(), clock.now() - timedelta(hours=1))
 
 
 def test_retry_delay_stays_at_five_minutes_after_many_failures(clock):
-    retries, now = Retries(), clock.now()
+    retries, now = CreationBackoff(), clock.now()
     assert [fail(retries, scheduled(), now) for _ in range(100)][-1] == 300
-    waiting = [bool(retries.resting(scheduled(), now + timedelta(seconds=later))) for later in (-1, 0, 299, 300, 301)]
+    waiting = [
+        bool(retries.pending_failure(scheduled(), now + timedelta(seconds=later))) for later in (-1, 0, 299, 300, 301)
+    ]
     assert waiting == [False, True, True, False, False]
 
 
@@ -89,7 +91,7 @@ class Server:
 
 @pytest.mark.requirement("SCHEDULE-56")
 def test_a_plural_is_what_the_server_says_and_another_version_serves_where_the_asked_one_does_not(clock):
-    kinds = Kinds(Server(v1beta2={"Chassis": "chassis"}, v1beta1={"Chassis": "chassis", "Old": "olden"}), clock)
+    kinds = KindDiscovery(Server(v1beta2={"Chassis": "chassis"}, v1beta1={"Chassis": "chassis", "Old": "olden"}), clock)
     assert kinds.find(GROUP, "Chassis", "v1beta1").resource.api_version == f"{GROUP}/v1beta1"
     assert kinds.find(GROUP, "Chassis", "v1alpha4").resource.api_version == f"{GROUP}/v1beta2"
     assert kinds.find(GROUP, "Old").resource.plural == "olden"
@@ -99,7 +101,7 @@ def test_a_plural_is_what_the_server_says_and_another_version_serves_where_the_a
 
 def test_the_server_is_asked_once_in_ten_minutes_and_soon_again_for_what_was_missing(clock):
     server = Server(v1beta1={"Chassis": "chassis"})
-    kinds = Kinds(server, clock)
+    kinds = KindDiscovery(server, clock)
     for _ in range(3):
         kinds.find(GROUP, "Chassis")
     assert len(server.asked) == 2
@@ -119,13 +121,13 @@ def test_the_server_is_asked_once_in_ten_minutes_and_soon_again_for_what_was_mis
 
 def test_an_object_is_found_in_the_version_that_its_kind_has_moved_to(clock):
     server = Server(v1beta1={"Chassis": "chassis"})
-    kinds = Kinds(server, clock)
+    kinds = KindDiscovery(server, clock)
     old = kinds.find(GROUP, "Chassis")
     server.versions = {"v1beta2": {"Chassis": "chassis"}}
-    assert kinds.read(old, "web", "lab").resource.version == "v1beta2"
-    assert kinds.read(kinds.find(GROUP, "Chassis"), "none", "lab") is None
+    assert kinds.get_object(old, "web", "lab").resource.version == "v1beta2"
+    assert kinds.get_object(kinds.find(GROUP, "Chassis"), "none", "lab") is None
     server.versions = {}
-    assert kinds.read(old, "web", "lab") is None
+    assert kinds.get_object(old, "web", "lab") is None
 
 
 @pytest.mark.parametrize(("status", "error"), [(400, BadRequestError), (503, UnavailableError)])
@@ -133,4 +135,4 @@ def test_a_server_that_does_not_say_is_no_server_without_the_kind(clock, status,
     server = Server(v1beta1={"Chassis": "chassis"})
     server.status = status
     with pytest.raises(error):
-        Kinds(server, clock).find(GROUP, "Chassis")
+        KindDiscovery(server, clock).find(GROUP, "Chassis")

@@ -9,11 +9,19 @@ import random
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from schedules import SEED, WHOLE, Shift, by_chance, distinct_zones, shifts, shifts_of
+from random_schedules import (
+    SEED,
+    WHOLE,
+    ZoneTransition,
+    distinct_zones,
+    random_schedule,
+    transitions_by_kind,
+    zone_transitions,
+)
 
 from homelab_autoscaler import zones
-from homelab_autoscaler.schedule import grammar
-from homelab_autoscaler.schedule.window import Change, Override, active, next_change
+from homelab_autoscaler.schedule import parser
+from homelab_autoscaler.schedule.window import ScheduleOverride, WindowChange, is_window_open, next_change
 
 PARTS = 16
 EACH = 4 if WHOLE else 3
@@ -24,11 +32,13 @@ MINUTE = timedelta(minutes=1)
 HOUR = timedelta(hours=1)
 DAY = timedelta(days=1)
 OTHERS = (
-    Shift("Pacific/Apia", datetime(2011, 12, 30, 10, tzinfo=UTC), timedelta(hours=-10), timedelta(hours=14)),
-    Shift("Australia/Lord_Howe", datetime(2026, 4, 4, 15, tzinfo=UTC), timedelta(hours=11), timedelta(hours=10.5)),
-    Shift("Europe/Dublin", datetime(2026, 3, 29, 1, tzinfo=UTC), timedelta(0), timedelta(hours=1)),
-    Shift("Africa/Casablanca", datetime(2026, 2, 15, 2, tzinfo=UTC), timedelta(hours=1), timedelta(0)),
-    Shift("Antarctica/Troll", datetime(2026, 3, 29, 1, tzinfo=UTC), timedelta(0), timedelta(hours=2)),
+    ZoneTransition("Pacific/Apia", datetime(2011, 12, 30, 10, tzinfo=UTC), timedelta(hours=-10), timedelta(hours=14)),
+    ZoneTransition(
+        "Australia/Lord_Howe", datetime(2026, 4, 4, 15, tzinfo=UTC), timedelta(hours=11), timedelta(hours=10.5)
+    ),
+    ZoneTransition("Europe/Dublin", datetime(2026, 3, 29, 1, tzinfo=UTC), timedelta(0), timedelta(hours=1)),
+    ZoneTransition("Africa/Casablanca", datetime(2026, 2, 15, 2, tzinfo=UTC), timedelta(hours=1), timedelta(0)),
+    ZoneTransition("Antarctica/Troll", datetime(2026, 3, 29, 1, tzinfo=UTC), timedelta(0), timedelta(hours=2)),
 )
 """Changes that are unlike others: a day that never was, half an hour, winter as the exception, Ramadan, two hours."""
 
@@ -47,22 +57,22 @@ def judge(zone, near, number):
 def compare(zone, near, number):
     """By the minute for two days, by the hour for fourteen."""
     chance = random.Random(f"{SEED} {zone} {near} {number}")
-    place = zones.zone(zone)
-    said = by_chance(chance, zone, near.astimezone(place))
-    calendar = grammar.read(said.written(chance))
+    place = zones.load_zone(zone)
+    said = random_schedule(chance, zone, near.astimezone(place))
+    calendar = parser.parse_schedule(said.to_schedule(chance))
     override = None
     if chance.random() < 0.2:
-        override = Override(near + chance.randint(-2000, 2000) * MINUTE, open=chance.random() < 0.5)
+        override = ScheduleOverride(near + chance.randint(-2000, 2000) * MINUTE, open=chance.random() < 0.5)
 
     def expected(instant):
         if override and instant < override.until:
             return override.open
-        return said.open_at(instant.astimezone(place))
+        return said.is_open_at(instant.astimezone(place))
 
     def check(start, count, step):
         """Each instant by itself, and what comes next from each change on."""
         states = [expected(start + index * step) for index in range(count)]
-        assert [active(calendar, start + index * step, override) for index in range(count)] == states
+        assert [is_window_open(calendar, start + index * step, override) for index in range(count)] == states
         edges = [start + index * step for index in range(1, count) if states[index] != states[index - 1]]
         return states[0], edges
 
@@ -72,7 +82,7 @@ def compare(zone, near, number):
         is_open = not is_open
         between = asked + chance.random() * (edge - asked)
         for instant in (asked, between, edge - timedelta(microseconds=1)):
-            assert next_change(calendar, instant, override) == Change(edge, is_open)
+            assert next_change(calendar, instant, override) == WindowChange(edge, is_open)
         asked = edge
     after = next_change(calendar, asked, override)
     assert after is None or (after.at >= near + DAY and after.opens is not is_open)
@@ -85,7 +95,7 @@ def compare(zone, near, number):
 @pytest.mark.parametrize("part", range(PARTS))
 def test_around_each_change_of_clocks_a_window_is_open_when_the_wall_clock_says_so(part):
     looked_at = 0
-    for number, (kind, members) in enumerate(shifts().items()):
+    for number, (kind, members) in enumerate(transitions_by_kind().items()):
         if number % PARTS != part:
             continue
         each = max(EACH, -(-KIND // len(members))) if WHOLE else EACH
@@ -100,14 +110,14 @@ def test_around_each_change_of_clocks_a_window_is_open_when_the_wall_clock_says_
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("shift", OTHERS, ids=lambda shift: shift.zone)
 def test_around_changes_that_are_unlike_others(shift):
-    assert [found.at for found in shifts_of(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
-    assert zones.next_shift(zones.zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
+    assert [found.started_at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
+    assert zones.next_offset_change(zones.load_zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
     for schedule in range(KIND):
         judge(shift.zone, shift.at, schedule)
 
 
 def test_where_clocks_are_never_changed():
-    changed = {shift.zone for members in shifts().values() for shift in members}
+    changed = {shift.zone for members in transitions_by_kind().values() for shift in members}
     still = [zone for zone in distinct_zones() if zone not in changed]
     assert len(still) > 100
     for zone in still if WHOLE else random.Random(SEED).sample(still, 5):
@@ -122,8 +132,8 @@ def test_no_change_of_clocks_is_missed():
     """
     first, last = datetime(1973, 1, 1, tzinfo=UTC), datetime(2040, 1, 1, tzinfo=UTC)
     for zone in distinct_zones() if WHOLE else ("Europe/Lisbon",):
-        place, at, found = zones.zone(zone), first, []
-        while (shift := zones.next_shift(place, at, last)) is not None:
+        place, at, found = zones.load_zone(zone), first, []
+        while (shift := zones.next_offset_change(place, at, last)) is not None:
             found.append(shift)
             at = shift
-        assert found == [shift.at for shift in shifts_of(zone, first, last, 6 * HOUR)], zone
+        assert found == [shift.at for shift in zone_transitions(zone, first, last, 6 * HOUR)], zone

@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
-from homelab_autoscaler.schedule.grace import Grace, drain_timeout, grace, skip_until
-from homelab_autoscaler.schedule.reading import reading
+from homelab_autoscaler.schedule.evaluation import evaluate_schedule
+from homelab_autoscaler.schedule.grace import GracePeriod, drain_timeout, grace_period, skip_until
 
 HOURS = {"windows": [{"from": "09:00", "to": "17:00"}]}
 
@@ -26,16 +26,16 @@ def machine(schedule=None, generation=2, override=None, observed=2, spec=None, *
 
 
 def given(found, now, *, serving=True):
-    return grace(found, reading(found, now), now, serving=serving)
+    return grace_period(found, evaluate_schedule(found, now), now, may_run_pods=serving)
 
 
 def test_it_begins_when_the_end_is_first_seen_and_lasts_as_long_as_the_spec_says():
     found = machine(spec={"gracefulShutdownTimeout": "10m"})
-    assert given(found, at("17:00:03.5")) == Grace(at("17:00:03"), at("17:10:03"))
+    assert given(found, at("17:00:03.5")) == GracePeriod(at("17:00:03"), at("17:10:03"))
 
 
 def test_a_machine_that_does_not_serve_has_none():
-    assert given(machine(), at("17:00"), serving=False) == Grace(at("17:00"), at("17:00"))
+    assert given(machine(), at("17:00"), serving=False) == GracePeriod(at("17:00"), at("17:00"))
 
 
 def test_what_cannot_be_read_is_five_minutes():
@@ -48,7 +48,7 @@ def test_what_cannot_be_read_is_five_minutes():
 def test_whoever_comes_later_goes_on_from_the_recorded_start(now):
     found = machine(shutdownStartedAt=at("17:00"))
     now = at(now, day=5 if now < "09" else 4)
-    assert given(found, now) == Grace(at("17:00"), at("17:05"))
+    assert given(found, now) == GracePeriod(at("17:00"), at("17:05"))
 
 
 def test_a_start_from_before_the_last_window_is_one_of_another_end():
@@ -76,7 +76,7 @@ def test_with_the_kill_switch_no_pod_is_waited_for():
 
 
 def skipped(found, dismissed, now):
-    return skip_until(reading(found, now), dismissed, now)
+    return skip_until(evaluate_schedule(found, now), dismissed, now)
 
 
 def test_who_is_sent_off_inside_a_window_stays_away_until_its_end():

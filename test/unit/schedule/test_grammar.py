@@ -9,18 +9,18 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, Schedule, ScheduledMachine, ScheduledMachineSpec
-from homelab_autoscaler.schedule.grammar import (
+from homelab_autoscaler.schedule.parser import (
     DAYS,
-    LONGEST,
+    MAX_DURATION,
     Blocks,
-    Override,
-    duration,
-    faults,
-    override,
-    override_fault,
-    override_text,
-    read,
-    warnings,
+    ScheduleOverride,
+    duration_or_default,
+    format_override,
+    parse_override,
+    parse_schedule,
+    spec_warnings,
+    validate_override,
+    validate_spec,
 )
 
 GOOD = {
@@ -42,11 +42,11 @@ def scheduled(**fields):
 
 
 def days(*texts):
-    return "".join(str(day) for day in sorted(read(Schedule(days_of_week=texts)).days))
+    return "".join(str(day) for day in sorted(parse_schedule(Schedule(days_of_week=texts)).days))
 
 
 def hours(*texts):
-    return sorted(read(Schedule(hours_of_day=texts)).hours)
+    return sorted(parse_schedule(Schedule(hours_of_day=texts)).hours)
 
 
 @pytest.mark.parametrize(
@@ -91,13 +91,13 @@ def test_hours_are_whole_and_both_ends_belong_to_a_range(texts, found):
         ("90s", timedelta(seconds=90)),
         (" 5m ", timedelta(minutes=5)),
         ("+007h", timedelta(hours=7)),
-        ("24h", LONGEST),
-        ("86400s", LONGEST),
+        ("24h", MAX_DURATION),
+        ("86400s", MAX_DURATION),
     ],
 )
 def test_a_duration_is_a_number_with_one_unit(text, found):
-    assert duration(text, DEFAULT) == found
-    assert faults(spec(gracefulShutdownTimeout=text, nodeDrainTimeout=text)) == []
+    assert duration_or_default(text, DEFAULT) == found
+    assert validate_spec(spec(gracefulShutdownTimeout=text, nodeDrainTimeout=text)) == []
 
 
 @pytest.mark.parametrize(
@@ -122,10 +122,10 @@ def test_a_duration_is_a_number_with_one_unit(text, found):
     ],
 )
 def test_what_is_no_duration_is_told_and_counts_as_the_default(text):
-    assert duration(text, DEFAULT) == DEFAULT
-    (fault,) = faults(spec(nodeDrainTimeout=text))
+    assert duration_or_default(text, DEFAULT) == DEFAULT
+    (fault,) = validate_spec(spec(nodeDrainTimeout=text))
     assert (fault.field, fault.value, fault.blocks) == ("spec.nodeDrainTimeout", text, Blocks.NOTHING)
-    assert "s, m or h, up to 24h" in fault.text
+    assert "s, m or h, up to 24h" in fault.message
 
 
 def window(start="09:00", end="17:00", **fields):
@@ -198,13 +198,13 @@ UNREADABLE = {
 @pytest.mark.parametrize("case", UNREADABLE)
 def test_a_schedule_that_cannot_be_read_says_which_field_what_stands_there_and_what_to_write(case):
     said, field, value, fix = UNREADABLE[case]
-    (fault,) = faults(said)
+    (fault,) = validate_spec(said)
     assert (fault.field, fault.value, fault.blocks) == (f"spec.schedule.{field}", value, Blocks.SCHEDULE)
     assert fix in fault.fix
-    assert fault.fix in fault.text
-    assert (value or "an empty value") in fault.text
+    assert fault.fix in fault.message
+    assert (value or "an empty value") in fault.message
     with pytest.raises(ValueError, match=r"spec\.schedule\.") as raised:
-        read(said.schedule)
+        parse_schedule(said.schedule)
     assert str(raised.value) == str(fault)
 
 
@@ -318,42 +318,42 @@ NOT_TO_BE_MADE = {
 @pytest.mark.parametrize("case", NOT_TO_BE_MADE)
 def test_what_no_machine_may_be_made_from_leaves_the_schedule_readable(case):
     said, field, value, fix = NOT_TO_BE_MADE[case]
-    (fault,) = faults(said)
+    (fault,) = validate_spec(said)
     assert (fault.field, fault.value, fault.blocks) == (field, value, Blocks.CREATION)
     assert fix in fault.fix
-    assert fault.fix in fault.text
-    assert (value[:70] or "an empty value") in fault.text
-    read(said.schedule)
+    assert fault.fix in fault.message
+    assert (value[:70] or "an empty value") in fault.message
+    parse_schedule(said.schedule)
 
 
 def test_what_kubernetes_allows_is_allowed():
     key = "rack_1.example.com/" + "n_" * 31
-    assert faults(tainted({"key": "a_b.c", "value": "d_e"}, {"key": "a_b.c", "effect": "NoExecute"})) == []
-    assert faults(labelled(**{"node-role.kubernetes.io/x": "", "example.com/rack_1": "2_3"})) == []
-    assert faults(spec(machineTemplate={"annotations": {"Example.com/x": "any text\n"}})) == []
-    assert faults(spec(killIfCommands=["java", "comm:steam", "argv:--fullscreen", "comm:123456789012345"])) == []
-    assert [fault.field for fault in faults(labelled(**{key: "1"}))] == [f"spec.machineTemplate.labels[{key}]"]
+    assert validate_spec(tainted({"key": "a_b.c", "value": "d_e"}, {"key": "a_b.c", "effect": "NoExecute"})) == []
+    assert validate_spec(labelled(**{"node-role.kubernetes.io/x": "", "example.com/rack_1": "2_3"})) == []
+    assert validate_spec(spec(machineTemplate={"annotations": {"Example.com/x": "any text\n"}})) == []
+    assert validate_spec(spec(killIfCommands=["java", "comm:steam", "argv:--fullscreen", "comm:123456789012345"])) == []
+    assert [fault.field for fault in validate_spec(labelled(**{key: "1"}))] == [f"spec.machineTemplate.labels[{key}]"]
 
 
 def test_a_schedule_that_is_switched_off_may_be_empty():
-    assert faults(scheduled(enabled=False)) == []
+    assert validate_spec(scheduled(enabled=False)) == []
 
 
 def test_a_slot_needs_nothing_of_cluster_api():
     of_slot = ScheduledMachineSpec.model_validate({"schedule": GOOD["schedule"], "slotRef": {"name": "rack-1"}})
-    assert faults(of_slot, "office") == []
+    assert validate_spec(of_slot, "office") == []
 
 
 @pytest.mark.requirement("SCHEDULE-41")
 def test_a_name_becomes_a_label_and_must_fit():
-    assert faults(spec(), "a" * 63) == []
-    (fault,) = faults(spec(), "a" * 64)
+    assert validate_spec(spec(), "a" * 63) == []
+    (fault,) = validate_spec(spec(), "a" * 64)
     assert (fault.field, fault.blocks) == ("metadata.name", Blocks.CREATION)
-    assert "at most 63 characters" in fault.text
+    assert "at most 63 characters" in fault.message
 
 
 def test_a_short_pattern_is_warned_of():
-    assert warnings(spec(killIfCommands=["vi", "vim", "comm:vi", "argv:vim"])) == [
+    assert spec_warnings(spec(killIfCommands=["vi", "vim", "comm:vi", "argv:vim"])) == [
         'spec.killIfCommands[0]: "vi" is short and may match what nobody meant: write more of it',
         'spec.killIfCommands[2]: "comm:vi" is short and may match what nobody meant: write more of it',
     ]
@@ -361,7 +361,7 @@ def test_a_short_pattern_is_warned_of():
 
 def test_every_fault_is_told_at_once():
     said = spec(schedule={"daysOfWeek": ["x"], "hoursOfDay": ["y"], "timezone": "z"}, nodeDrainTimeout="long")
-    assert [fault.field.rpartition(".")[2] for fault in faults(said)] == [
+    assert [fault.field.rpartition(".")[2] for fault in validate_spec(said)] == [
         "timezone",
         "daysOfWeek[0]",
         "hoursOfDay[0]",
@@ -370,9 +370,9 @@ def test_every_fault_is_told_at_once():
 
 
 def test_a_message_shows_long_and_unprintable_text_as_one_short_line():
-    (fault,) = faults(scheduled(daysOfWeek=["mon\x1b[2J\n" + "x" * 10_000], hoursOfDay=["9"]))
-    assert fault.text.isprintable()
-    assert len(fault.text) < 300
+    (fault,) = validate_spec(scheduled(daysOfWeek=["mon\x1b[2J\n" + "x" * 10_000], hoursOfDay=["9"]))
+    assert fault.message.isprintable()
+    assert len(fault.message) < 300
 
 
 @pytest.mark.parametrize(
@@ -385,8 +385,8 @@ def test_a_message_shows_long_and_unprintable_text_as_one_short_line():
 )
 def test_an_override_names_its_end_and_what_counts_until_then(text, until, is_open):
     annotations = {ANNOTATION_OVERRIDE: text}
-    assert override(annotations) == Override(datetime.fromisoformat(until), open=is_open)
-    assert override_fault(annotations) is None
+    assert parse_override(annotations) == ScheduleOverride(datetime.fromisoformat(until), open=is_open)
+    assert validate_override(annotations) is None
 
 
 @pytest.mark.parametrize(
@@ -405,22 +405,22 @@ def test_an_override_names_its_end_and_what_counts_until_then(text, until, is_op
 )
 def test_an_override_that_cannot_be_read_is_told_and_passed_over(text):
     annotations = {ANNOTATION_OVERRIDE: text}
-    assert override(annotations) is None
-    fault = override_fault(annotations)
+    assert parse_override(annotations) is None
+    fault = validate_override(annotations)
     assert (fault.value, fault.blocks) == (text, Blocks.NOTHING)
     assert fault.field == "metadata.annotations[5spot.finos.org/override]"
-    assert "like 2026-12-24T18:00:00Z/off, or remove the annotation" in fault.text
+    assert "like 2026-12-24T18:00:00Z/off, or remove the annotation" in fault.message
 
 
 def test_without_an_override_nothing_is_said():
-    assert override({}) is None
-    assert override_fault({}) is None
+    assert parse_override({}) is None
+    assert validate_override({}) is None
 
 
 @given(st.datetimes(timezones=st.just(UTC)).map(lambda instant: instant.replace(microsecond=0)), st.booleans())
 def test_an_override_is_read_as_it_was_written(until, is_open):
-    written = override_text(Override(until, open=is_open))
-    assert override({ANNOTATION_OVERRIDE: written}) == Override(until, open=is_open)
+    written = format_override(ScheduleOverride(until, open=is_open))
+    assert parse_override({ANNOTATION_OVERRIDE: written}) == ScheduleOverride(until, open=is_open)
 
 
 ALMOST = st.text(alphabet="montuewdhfrisa-,+ 0123456789:/TZ.smh\t\n٩é²", max_size=24)
@@ -432,9 +432,9 @@ TEXT = st.one_of(st.text(max_size=24), ALMOST)
 @example("5\u0661m")
 @example("²s")
 def test_any_text_is_a_duration_of_at_most_a_day_or_the_default(text):
-    found = duration(text, DEFAULT)
-    assert timedelta() <= found <= LONGEST
-    (told,) = faults(spec(nodeDrainTimeout=text)) or [None]
+    found = duration_or_default(text, DEFAULT)
+    assert timedelta() <= found <= MAX_DURATION
+    (told,) = validate_spec(spec(nodeDrainTimeout=text)) or [None]
     number = text.strip()[:-1].removeprefix("+")
     plain = number.isascii() and number.isdecimal() and text.strip()[-1] in "smh"
     seconds = int(number) * {"s": 1, "m": 60, "h": 3600}[text.strip()[-1]] if plain else None
@@ -460,13 +460,13 @@ def test_any_text_is_a_duration_of_at_most_a_day_or_the_default(text):
 )
 def test_any_text_is_read_or_told(fields):
     said = scheduled(**fields)
-    told = [fault for fault in faults(said) if fault.blocks is Blocks.SCHEDULE]
+    told = [fault for fault in validate_spec(said) if fault.blocks is Blocks.SCHEDULE]
     if not told:
-        assert read(said.schedule).zone.key == fields["timezone"]
+        assert parse_schedule(said.schedule).zone.key == fields["timezone"]
         return
-    assert all(fault.text.isprintable() and fault.fix in fault.text for fault in told)
+    assert all(fault.message.isprintable() and fault.fix in fault.message for fault in told)
     with pytest.raises(ValueError, match=r"spec\.schedule"):
-        read(said.schedule)
+        parse_schedule(said.schedule)
 
 
 @pytest.mark.parametrize(
@@ -482,9 +482,9 @@ def test_any_text_is_read_or_told(fields):
     ids=["windows", "hours", "key prefix", "label value", "pattern", "process name"],
 )
 def test_value_is_accepted_at_its_limit_and_rejected_above_it(build, limit, text):
-    assert faults(build(limit - 1)) == faults(build(limit)) == []
-    (fault,) = faults(build(limit + 1))
-    assert text in fault.text
+    assert validate_spec(build(limit - 1)) == validate_spec(build(limit)) == []
+    (fault,) = validate_spec(build(limit + 1))
+    assert text in fault.message
 
 
 @pytest.mark.parametrize(
@@ -498,19 +498,19 @@ def test_value_is_accepted_at_its_limit_and_rejected_above_it(build, limit, text
     ],
 )
 def test_invalid_day_is_quoted_with_its_problem(day, text):
-    (fault,) = faults(scheduled(daysOfWeek=[day], hoursOfDay=["9"]))
-    assert fault.text.startswith(text)
+    (fault,) = validate_spec(scheduled(daysOfWeek=[day], hoursOfDay=["9"]))
+    assert fault.message.startswith(text)
 
 
 @pytest.mark.parametrize(("name", "meant"), [("Rome", "Rome"), ("Pariz", "Paris"), ("Europe/Berln", "Berlin")])
 def test_misspelled_time_zone_gets_a_suggestion(name, meant):
-    (fault,) = faults(scheduled(enabled=False, timezone=name))
+    (fault,) = validate_spec(scheduled(enabled=False, timezone=name))
     assert fault.fix == f'write "Europe/{meant}"'
 
 
 def test_pattern_warning_covers_one_character_but_not_an_empty_pattern():
-    assert [len(warnings(spec(killIfCommands=[pattern]))) for pattern in ("argv:", "argv:x")] == [0, 1]
+    assert [len(spec_warnings(spec(killIfCommands=[pattern]))) for pattern in ("argv:", "argv:x")] == [0, 1]
 
 
 def test_exception_may_end_on_its_first_day():
-    assert faults(closed("2026-12-24", "2026-12-24")) == []
+    assert validate_spec(closed("2026-12-24", "2026-12-24")) == []

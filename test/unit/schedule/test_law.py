@@ -6,48 +6,49 @@ from itertools import product
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import MachinePhase
-from homelab_autoscaler.schedule.law import LAW, Facts, Step, row
+from homelab_autoscaler.schedule.table import SCHEDULE_RULES, ScheduleAction, ScheduleInput, match_schedule_rule
 
-NAMES = [field.name for field in fields(Facts)]
-EVERY = [Facts(**dict(zip(NAMES, values, strict=True))) for values in product((False, True), repeat=len(NAMES))]
+NAMES = [field.name for field in fields(ScheduleInput)]
+EVERY = [ScheduleInput(**dict(zip(NAMES, values, strict=True))) for values in product((False, True), repeat=len(NAMES))]
 POSSIBLE = [facts for facts in EVERY if (facts.child or not facts.going) and (facts.held or not facts.returning)]
 """What is on its way out is there, and who gives a machine back has it."""
 UNASKED = [facts for facts in POSSIBLE if not facts.reclaim]
 """No owner asks for the machine: that comes before everything else."""
-REMOVES = {Step.REMOVE, Step.KILL, Step.END, Step.LEAVE}
+REMOVES = {ScheduleAction.REMOVE, ScheduleAction.KILL, ScheduleAction.END, ScheduleAction.FINISH_REMOVAL}
 
 
 def steps(holds):
-    return {row(facts).step for facts in UNASKED if holds(facts)}
+    return {match_schedule_rule(facts).action for facts in UNASKED if holds(facts)}
 
 
 @pytest.mark.requirement("RECLAIM-22")
 def test_a_machine_whose_owner_asks_for_it_is_given_back_whatever_else_is_said():
-    assert {row(facts).step for facts in POSSIBLE if facts.reclaim} == {Step.RECLAIM}
+    assert {match_schedule_rule(facts).action for facts in POSSIBLE if facts.reclaim} == {ScheduleAction.RECLAIM}
 
 
 @pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_combination_of_facts_has_a_row():
     assert len(EVERY) == 2 ** len(NAMES)
     for facts in EVERY:
-        assert row(facts) in LAW
+        assert match_schedule_rule(facts) in SCHEDULE_RULES
 
 
 @pytest.mark.requirement("SCHEDULE-7", "CHANGE-2")
 def test_every_row_is_reached():
-    assert {row(facts).number for facts in POSSIBLE} == {entry.number for entry in LAW}
+    assert {match_schedule_rule(facts).number for facts in POSSIBLE} == {entry.number for entry in SCHEDULE_RULES}
 
 
 def test_every_fact_decides_something():
     """Each fact has a combination in which turning it around leads to another row."""
     for name in NAMES:
-        assert any(row(facts) is not row(replace(facts, **{name: not getattr(facts, name)})) for facts in POSSIBLE), (
-            name
-        )
+        assert any(
+            match_schedule_rule(facts) is not match_schedule_rule(replace(facts, **{name: not getattr(facts, name)}))
+            for facts in POSSIBLE
+        ), name
 
 
 def test_a_machine_is_asked_for_only_in_an_open_window_that_wants_it():
-    asked = [facts for facts in POSSIBLE if row(facts).step is Step.CREATE]
+    asked = [facts for facts in POSSIBLE if match_schedule_rule(facts).action is ScheduleAction.CREATE]
     assert asked
     for facts in asked:
         assert facts.enabled
@@ -58,7 +59,9 @@ def test_a_machine_is_asked_for_only_in_an_open_window_that_wants_it():
 
 
 def test_a_machine_that_serves_in_an_open_window_is_never_sent_away():
-    assert steps(lambda facts: facts.open and facts.child and not facts.going and not facts.held) == {Step.SERVE}
+    assert steps(lambda facts: facts.open and facts.child and not facts.going and not facts.held) == {
+        ScheduleAction.MAINTAIN
+    }
 
 
 @pytest.mark.requirement("SCHEDULE-12")
@@ -66,13 +69,13 @@ def test_while_a_schedule_cannot_be_read_nothing_begins_or_ends_but_by_a_persons
     unreadable = steps(
         lambda facts: facts.unreadable and facts.enabled and not facts.deleting and not facts.kill_switch
     )
-    assert unreadable == {Step.STAND}
-    assert Step.END in steps(lambda facts: facts.unreadable and not facts.enabled)
+    assert unreadable == {ScheduleAction.REPORT_INVALID}
+    assert ScheduleAction.END in steps(lambda facts: facts.unreadable and not facts.enabled)
 
 
 def test_a_machine_that_is_with_its_owner_is_neither_asked_for_nor_served():
     held = steps(lambda facts: facts.held and not facts.returning and not facts.deleting)
-    assert not held & {Step.CREATE, Step.SERVE, Step.WAIT}
+    assert not held & {ScheduleAction.CREATE, ScheduleAction.MAINTAIN, ScheduleAction.WAIT}
 
 
 def test_no_machine_is_left_where_none_may_be():
@@ -82,15 +85,15 @@ def test_no_machine_is_left_where_none_may_be():
 
 
 def test_every_row_has_a_title_an_action_and_known_phases_and_inputs():
-    for entry in LAW:
+    for entry in SCHEDULE_RULES:
         assert entry.title.endswith("."), entry
-        assert entry.runs, entry
+        assert entry.effect, entry
         assert set(entry.phases) <= set(MachinePhase), entry
         assert entry.when.keys() <= {*NAMES, "open", "due"}, entry
 
 
 def test_facts_default_to_an_enabled_schedule_without_obstacles():
-    assert row(Facts()).step is Step.REST
-    assert row(Facts(in_window=True)).step is Step.CREATE
-    assert row(Facts(in_window=True, held=True)).step is Step.HOLD
-    assert row(Facts(in_window=True, child=True)).step is Step.SERVE
+    assert match_schedule_rule(ScheduleInput()).action is ScheduleAction.IDLE
+    assert match_schedule_rule(ScheduleInput(in_window=True)).action is ScheduleAction.CREATE
+    assert match_schedule_rule(ScheduleInput(in_window=True, held=True)).action is ScheduleAction.STAY_RECLAIMED
+    assert match_schedule_rule(ScheduleInput(in_window=True, child=True)).action is ScheduleAction.MAINTAIN

@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduledMachineStatus
-from homelab_autoscaler.schedule.of_slot import SlotHours, followed
-from homelab_autoscaler.schedule.reading import Readings
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules, effective_schedule
 
 TEN = datetime(2026, 3, 4, 10, tzinfo=UTC)
 NIGHT = datetime(2026, 3, 4, 23, tzinfo=UTC)
@@ -24,20 +24,24 @@ def office(schedule=None, name="office", created=TEN, *, marked=False, **spec):
 
 @pytest.fixture
 def hours():
-    return SlotHours(Readings())
+    return SlotSchedules(ScheduleStateCache())
 
 
 def test_a_slot_without_a_schedule_is_always_to_be_had(hours):
-    assert hours.closed([], NIGHT) is None
-    assert (hours.told([], NIGHT), hours.wanted([], NIGHT), hours.changes_at([], NIGHT)) == ("", False, None)
+    assert hours.closed_reason([], NIGHT) is None
+    assert (hours.describe([], NIGHT), hours.requires_machine([], NIGHT), hours.next_change_at([], NIGHT)) == (
+        "",
+        False,
+        None,
+    )
 
 
 def test_a_slot_is_to_be_had_while_its_window_is_open(hours):
-    assert hours.closed([office()], TEN) is None
-    closed = hours.closed([office()], NIGHT)
+    assert hours.closed_reason([office()], TEN) is None
+    closed = hours.closed_reason([office()], NIGHT)
     assert closed.text == 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 UTC'
     assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
-    assert hours.changes_at([office()], TEN) == TEN.replace(hour=18)
+    assert hours.next_change_at([office()], TEN) == TEN.replace(hour=18)
 
 
 @pytest.mark.parametrize(
@@ -60,36 +64,40 @@ def test_a_slot_is_to_be_had_while_its_window_is_open(hours):
     ],
 )
 def test_inside_its_hours_a_closed_slot_says_why(hours, changes, text):
-    closed = hours.closed([office(**changes)], TEN)
+    closed = hours.closed_reason([office(**changes)], TEN)
     assert (closed.text, closed.killed) == (text, "killSwitch" in changes)
 
 
 def test_an_open_window_wants_the_machine_or_leaves_it_to_others(hours):
     always, on_demand = office(), office(name="other", mode="OnDemand")
-    assert hours.told([always], TEN) == 'schedule "office" wants the machine until Wed 4 Mar 18:00 UTC'
-    assert hours.told([on_demand], TEN) == 'schedule "other" lets others claim it until Wed 4 Mar 18:00 UTC'
-    assert [hours.wanted([found], TEN) for found in (always, on_demand)] == [True, False]
-    assert not hours.wanted([always], NIGHT)
+    assert hours.describe([always], TEN) == 'schedule "office" wants the machine until Wed 4 Mar 18:00 UTC'
+    assert hours.describe([on_demand], TEN) == 'schedule "other" lets others claim it until Wed 4 Mar 18:00 UTC'
+    assert [hours.requires_machine([found], TEN) for found in (always, on_demand)] == [True, False]
+    assert not hours.requires_machine([always], NIGHT)
 
 
 def test_of_several_the_oldest_counts_that_stays():
     old, new = office(name="b", created=TEN - timedelta(days=1)), office(name="a")
     gone = office(name="c", created=TEN - timedelta(days=2), marked=True)
     for order in ([old, new, gone], [gone, new, old]):
-        assert followed(order) is old
-    assert followed([gone]) is None
+        assert effective_schedule(order) is old
+    assert effective_schedule([gone]) is None
     twins = [office(name="y"), office(name="x")]
-    assert followed(twins).name == "x"
+    assert effective_schedule(twins).name == "x"
 
 
 @pytest.mark.parametrize(("skip_seconds", "due"), [(None, True), (-1, True), (0, True), (1, False)])
 def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(hours, skip_seconds, due):
     until = None if skip_seconds is None else TEN + timedelta(seconds=skip_seconds)
     machine = office().model_copy(update={"status": ScheduledMachineStatus(skip_until=until)})
-    assert (hours.due([machine], TEN), hours.due([machine], NIGHT), hours.due([], TEN)) == (due, False, False)
+    assert (hours.is_claim_due([machine], TEN), hours.is_claim_due([machine], NIGHT), hours.is_claim_due([], TEN)) == (
+        due,
+        False,
+        False,
+    )
 
 
 def test_disabled_schedule_has_no_next_opening(hours):
     disabled = [office({"enabled": False})]
-    assert (hours.closed(disabled, NIGHT).until, hours.changes_at(disabled, NIGHT)) == (None, None)
-    assert hours.told(disabled, TEN) == 'schedule "office" is switched off'
+    assert (hours.closed_reason(disabled, NIGHT).until, hours.next_change_at(disabled, NIGHT)) == (None, None)
+    assert hours.describe(disabled, TEN) == 'schedule "office" is switched off'

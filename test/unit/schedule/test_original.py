@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api.core import Lease
 from homelab_autoscaler.runtime import ForbiddenError, ObjectList, UnavailableError
-from homelab_autoscaler.schedule.original import OriginalController
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 
@@ -49,12 +49,12 @@ def lease(holder="5spot-0", ago=1, duration=15, **spec):
     ],
 )
 def test_it_leads_as_long_as_somebody_holds_its_lease(held, leads):
-    said = OriginalController(Leases(*held)).serves(NOW)
+    said = FiveSpotDetector(Leases(*held)).active_controller(NOW)
     assert (said is not None) is leads
 
 
 def test_people_are_told_who_it_is_where_and_what_to_do():
-    assert OriginalController(Leases(lease())).serves(NOW) == (
+    assert FiveSpotDetector(Leases(lease())).active_controller(NOW) == (
         '"5spot-0" holds the Lease 5spot-system/5spot-leader, so the original controller serves ScheduledMachines: '
         "stop it, and this one takes over what it made"
     )
@@ -62,17 +62,17 @@ def test_people_are_told_who_it_is_where_and_what_to_do():
 
 def test_it_is_asked_for_once_in_a_few_seconds_however_many_want_to_know():
     server = Leases(lease())
-    original = OriginalController(server)
+    original = FiveSpotDetector(server)
     for seconds in (0, 1, 4.9, 5, 6, -60):  # the last: the clock was put back
-        original.serves(NOW + timedelta(seconds=seconds))
+        original.active_controller(NOW + timedelta(seconds=seconds))
     assert server.asked == 3
 
 
 def test_whoever_may_not_look_takes_it_for_a_no():
     refused = ForbiddenError("no right", status=403)
-    assert OriginalController(Leases(error=refused)).serves(NOW) is None
+    assert FiveSpotDetector(Leases(error=refused)).active_controller(NOW) is None
 
 
 def test_a_server_that_does_not_answer_is_no_answer():
     with pytest.raises(UnavailableError):
-        OriginalController(Leases(error=UnavailableError("starting", status=503))).serves(NOW)
+        FiveSpotDetector(Leases(error=UnavailableError("starting", status=503))).active_controller(NOW)

@@ -13,9 +13,9 @@ import yaml
 from rich.console import Console
 
 from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachine
-from homelab_autoscaler.cli.schedule_picture import Picture
-from homelab_autoscaler.cli.when import next_in_words
-from homelab_autoscaler.schedule.grammar import faults, read
+from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
+from homelab_autoscaler.cli.output.times import describe_next_change
+from homelab_autoscaler.schedule.parser import parse_schedule, validate_spec
 from homelab_autoscaler.schedule.window import next_change
 
 PAGE = (Path(__file__).resolve().parents[3] / "docs" / "schedules.md").read_text(encoding="utf-8")
@@ -35,8 +35,8 @@ def test_the_page_has_examples():
 def test_an_example_means_what_stands_below_it(text, told):
     fields = yaml.safe_load(text)
     spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields)})
-    assert faults(spec) == []
-    calendar, lines = read(spec.schedule), told.splitlines()
+    assert validate_spec(spec) == []
+    calendar, lines = parse_schedule(spec.schedule), told.splitlines()
     instant = datetime.strptime(lines[0][:20], "%a %Y-%m-%d %H:%M").replace(tzinfo=calendar.zone) - timedelta(minutes=1)
     found = []
     for _ in lines:
@@ -47,16 +47,16 @@ def test_an_example_means_what_stands_below_it(text, told):
 
 
 def test_the_picture_is_that_of_the_first_example():
-    assert faults(OFFICE.spec, OFFICE.name) == []
-    calendar = read(OFFICE.spec.schedule)
+    assert validate_spec(OFFICE.spec, OFFICE.name) == []
+    calendar = parse_schedule(OFFICE.spec.schedule)
     now = datetime(2026, 12, 23, 15, 50, tzinfo=calendar.zone)
     output = io.StringIO()
-    Console(file=output, width=80, highlight=False).print(Picture(calendar, now))
+    Console(file=output, width=80, highlight=False).print(ScheduleChart(calendar, now))
     drawn = "\n".join(line.rstrip() for line in output.getvalue().splitlines())
-    assert f"\n\n{drawn}\n\nNow: {next_in_words(calendar, now, None, now)}.\n" in BLOCKS[1][1]
+    assert f"\n\n{drawn}\n\nNow: {describe_next_change(calendar, now, None, now)}.\n" in BLOCKS[1][1]
 
 
 def test_what_is_said_of_mistakes_is_what_is_said():
     fields = {"timezone": "europe/berlin", "daysOfWeek": ["Monday-Friday"], "hoursOfDay": ["9"]}
     spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields), "node_drain_timeout": "1h30m"})
-    assert "\n".join(map(str, faults(spec))) + "\n" == BLOCKS[-1][1]
+    assert "\n".join(map(str, validate_spec(spec))) + "\n" == BLOCKS[-1][1]

@@ -4,22 +4,22 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from homelab_api.conditions import condition
+from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ClaimRef, ScheduledMachine
-from homelab_autoscaler.claim.owner_request import OwnerRequest
-from homelab_autoscaler.schedule.backend.base import Outcome, Refs, Seen
-from homelab_autoscaler.schedule.reading import reading
-from homelab_autoscaler.schedule.report import report
-from homelab_autoscaler.schedule.situation import situation
+from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
+from homelab_autoscaler.schedule.evaluation import evaluate_schedule
+from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
+from homelab_autoscaler.schedule.status import build_schedule_status
+from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
-READY = condition("MachineReady", True, "MachineReady", "up")
-BOOTING = condition("MachineReady", False, "MachineNotReady", "boots")
-SPACED = condition("Scheduled", False, "ReturnSpaced", "later")
-RUNNING = Seen(child=True, serving=True, conditions=(READY,))
-STARTING = Seen(child=True, conditions=(BOOTING,))
-STOPPING = Seen(child=True, going=True, conditions=(BOOTING,))
-RECLAIMED = Seen(held=True)
-ABSENT = Seen()
+READY = new_condition("MachineReady", True, "MachineReady", "up")
+BOOTING = new_condition("MachineReady", False, "MachineNotReady", "boots")
+SPACED = new_condition("Scheduled", False, "ReturnSpaced", "later")
+RUNNING = ObservedMachine(exists=True, may_run_pods=True, conditions=(READY,))
+STARTING = ObservedMachine(exists=True, conditions=(BOOTING,))
+STOPPING = ObservedMachine(exists=True, terminating=True, conditions=(BOOTING,))
+RECLAIMED = ObservedMachine(reclaimed=True)
+ABSENT = ObservedMachine()
 CLOSES, OPENS = "closes Wed 4 Mar 17:00 UTC", "opens Thu 5 Mar 09:00 UTC"
 DISABLED, KILLED, UNREADABLE = {"enabled": False}, {"killSwitch": True}, {"timezone": "Berlin"}
 DELETED = {"deletionTimestamp": "2026-03-04T09:30:00Z"}
@@ -41,7 +41,7 @@ def decide(time="10:00", seen=ABSENT, schedule=(), spec=(), metadata=(), **statu
             "status": {"observedGeneration": 2, **status},
         }
     )
-    return situation(machine, reading(machine, at(time)), seen, at(time))
+    return build_schedule_snapshot(machine, evaluate_schedule(machine, at(time)), seen, at(time))
 
 
 def conditions(reported):
@@ -49,14 +49,14 @@ def conditions(reported):
 
 
 def claimed(call):
-    return Seen(child=True, refs=Refs(claim=ClaimRef(name="c", uid="u", call=call)))
+    return ObservedMachine(exists=True, refs=MachineRefs(claim=ClaimRef(name="c", uid="u", call=call)))
 
 
 @pytest.mark.parametrize(
     ("given", "step", "until"),
     [
-        ({"seen": Seen(dismissed_at=at("09:30"))}, "wait", "17:00"),
-        ({"seen": Seen(dismissed_at=at("09:30")), "observedGeneration": 1}, "create", None),
+        ({"seen": ObservedMachine(released_at=at("09:30"))}, "wait", "17:00"),
+        ({"seen": ObservedMachine(released_at=at("09:30")), "observedGeneration": 1}, "create", None),
         ({"skipUntil": at("10:00:01")}, "wait", "10:00:01"),
         ({"skipUntil": at("10:00")}, "create", None),
         ({"skipUntil": at("09:59")}, "create", None),
@@ -66,7 +66,7 @@ def claimed(call):
 )
 def test_window_is_skipped_until_it_ends_the_spec_changes_or_a_user_claims_the_machine(given, step, until):
     found = decide(**given)
-    assert (found.row.step, found.kept.skip_until) == (step, at(until))
+    assert (found.rule.action, found.timestamps.skip_until) == (step, at(until))
 
 
 @pytest.mark.parametrize(
@@ -89,15 +89,19 @@ def test_shutdown_keeps_its_start_time_and_only_a_closed_window_gives_a_grace_pe
     time, given, recorded, started, new, in_grace, cause, drain_from
 ):
     found = decide(time, **{"seen": RUNNING, **given}, shutdownStartedAt=at(recorded))
-    assert (found.kept.shutdown_started_at, found.new_end, found.in_grace) == (at(started), new, in_grace)
-    assert (found.ending.why, found.ending.drain_since) == (cause, at(drain_from))
-    assert found.ending.drain_timeout == timedelta(minutes=0 if cause == "kill-switch" else 5)
+    assert (found.timestamps.shutdown_started_at, found.has_unrecorded_shutdown, found.in_grace_period) == (
+        at(started),
+        new,
+        in_grace,
+    )
+    assert (found.removal.cause, found.removal.drain_start) == (cause, at(drain_from))
+    assert found.removal.drain_timeout == timedelta(minutes=0 if cause == "kill-switch" else 5)
 
 
 STATES = {
     "window open": ({}, "Pending ScheduleActive", "True WindowOpen", "False ScheduleActive", CLOSES),
     "slot busy": (
-        {"seen": Seen(conditions=(BOOTING,))},
+        {"seen": ObservedMachine(conditions=(BOOTING,))},
         *("Pending ScheduleActive", "True WindowOpen", "False MachineNotReady", f"boots; {CLOSES}"),
     ),
     "booting": (
@@ -128,7 +132,7 @@ STATES = {
         "no machine is asked for: again Wed 4 Mar 17:00 UTC: its claim was ended",
     ),
     "reclaim requested": (
-        {"seen": Seen(child=True, request=OwnerRequest("n", "u", "", ""))},
+        {"seen": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},
         *("EmergencyRemove EmergencyReclaim", "True WindowOpen", "False EmergencyReclaim", CLOSES),
     ),
     "reclaimed": (
@@ -137,12 +141,12 @@ STATES = {
         f"{CLOSES}; its owner has the machine",
     ),
     "reclaimed outside the window": (
-        {"time": "18:00", "seen": Seen(child=True, going=True, held=True, conditions=(SPACED,))},
+        {"time": "18:00", "seen": ObservedMachine(exists=True, terminating=True, reclaimed=True, conditions=(SPACED,))},
         *("Inactive ScheduleInactive", "False OutsideWindow", "False ScheduleInactive"),
         f"no machine is asked for: {OPENS}",
     ),
     "return delayed": (
-        {"seen": Seen(held=True, conditions=(SPACED,))},
+        {"seen": ObservedMachine(reclaimed=True, conditions=(SPACED,))},
         *("EmergencyRemove EmergencyReclaim", "False ReturnSpaced", "False EmergencyReclaim", "later"),
     ),
     "disabled": (
@@ -180,7 +184,7 @@ STATES = {
 @pytest.mark.parametrize("state", STATES)
 def test_status_reports_phase_conditions_and_message(state):
     given, phase, scheduled, ready, message = STATES[state]
-    reported = report(decide(**given), Outcome())
+    reported = build_schedule_status(decide(**given), BackendResult())
     found = conditions(reported)
     assert (f"{reported.phase} {reported.reason}", found["Scheduled"], found["Ready"]) == (phase, scheduled, ready)
     assert reported.message == message
@@ -197,7 +201,7 @@ def test_status_reports_phase_conditions_and_message(state):
     ],
 )
 def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expected):
-    reported = report(decide(**given), Outcome(failed="denied", reason=reason))
+    reported = build_schedule_status(decide(**given), BackendResult(error="denied", reason=reason))
     assert (reported.phase, reported.reason, reported.message) == ("Error", expected, "denied")
 
 
@@ -212,7 +216,7 @@ def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expec
     ],
 )
 def test_status_has_the_next_activation_and_cleanup_only_while_the_schedule_is_followed(given, activation, cleanup):
-    status = report(decide(**given), Outcome()).status
+    status = build_schedule_status(decide(**given), BackendResult()).status
     assert (status.get("nextActivation"), status.get("nextCleanup")) == (activation, cleanup)
 
 
@@ -223,7 +227,7 @@ def test_status_keeps_history_and_drops_conditions_that_no_longer_apply():
         reclaim={"reason": "games"},
         conditions=[{"type": "SpecValid", **earlier}, {"type": "MachineReady", **earlier}],
     )
-    status = report(found, Outcome()).status
+    status = build_schedule_status(found, BackendResult()).status
     assert (status["lastScheduledTime"], status["reclaim"]["reason"]) == ("2026-03-04T09:00:00Z", "games")
     assert {entry["type"]: entry["lastTransitionTime"] for entry in status["conditions"]} == {
         "SpecValid": "2026-03-04T08:00:00Z",

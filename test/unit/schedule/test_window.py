@@ -7,16 +7,23 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import Schedule
-from homelab_autoscaler.schedule.grammar import read
-from homelab_autoscaler.schedule.window import HORIZON, Change, Override, active, excepted, next_change
-from homelab_autoscaler.zones import zone
+from homelab_autoscaler.schedule.parser import parse_schedule
+from homelab_autoscaler.schedule.window import (
+    SEARCH_HORIZON,
+    ScheduleOverride,
+    WindowChange,
+    active_exception,
+    is_window_open,
+    next_change,
+)
+from homelab_autoscaler.zones import load_zone
 
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "Europe/Berlin"}
 NIGHTS = {"windows": [{"days": ["mon-fri"], "from": "22:30", "to": "06:00"}], "timezone": "Europe/Berlin"}
 
 
 def calendar(**fields):
-    return read(Schedule.model_validate(fields))
+    return parse_schedule(Schedule.model_validate(fields))
 
 
 def at(text):
@@ -37,17 +44,17 @@ def changes(found, start, count):
 
 def test_whole_hours_end_with_their_last_second():
     office = calendar(**OFFICE)
-    assert not active(office, at("2026-03-02 08:59:59+01:00"))
-    assert active(office, at("2026-03-02 09:00:00+01:00"))
-    assert active(office, at("2026-03-02 17:59:59.999999+01:00"))
-    assert not active(office, at("2026-03-02 18:00:00+01:00"))
+    assert not is_window_open(office, at("2026-03-02 08:59:59+01:00"))
+    assert is_window_open(office, at("2026-03-02 09:00:00+01:00"))
+    assert is_window_open(office, at("2026-03-02 17:59:59.999999+01:00"))
+    assert not is_window_open(office, at("2026-03-02 18:00:00+01:00"))
 
 
 def test_the_next_change_is_strictly_later():
     office = calendar(**OFFICE)
     opens, closes = at("2026-03-02 08:00"), at("2026-03-02 17:00")
-    assert next_change(office, opens - timedelta(microseconds=1)) == Change(opens, opens=True)
-    assert next_change(office, opens) == Change(closes, opens=False)
+    assert next_change(office, opens - timedelta(microseconds=1)) == WindowChange(opens, opens=True)
+    assert next_change(office, opens) == WindowChange(closes, opens=False)
 
 
 def test_over_a_weekend_an_office_stays_closed():
@@ -98,12 +105,12 @@ def test_the_exception_that_keeps_a_window_closed_is_named_while_it_does():
         **NIGHTS,
         exceptions=[{"from": "2026-03-05", "reason": "stocktaking"}, {"from": "2026-03-06", "to": "2026-03-09"}],
     )
-    assert excepted(nights, at("2026-03-04 23:00+01:00")) is None
-    assert excepted(nights, at("2026-03-05 05:59:59+01:00")).reason == "stocktaking"
-    assert excepted(nights, at("2026-03-05 06:00+01:00")) is None
-    assert excepted(nights, at("2026-03-06 03:00+01:00")).to == "2026-03-09"
-    assert excepted(nights, at("2026-03-10 03:00+01:00")).to == "2026-03-09"
-    assert excepted(nights, at("2026-03-10 23:00+01:00")) is None
+    assert active_exception(nights, at("2026-03-04 23:00+01:00")) is None
+    assert active_exception(nights, at("2026-03-05 05:59:59+01:00")).reason == "stocktaking"
+    assert active_exception(nights, at("2026-03-05 06:00+01:00")) is None
+    assert active_exception(nights, at("2026-03-06 03:00+01:00")).to == "2026-03-09"
+    assert active_exception(nights, at("2026-03-10 03:00+01:00")).to == "2026-03-09"
+    assert active_exception(nights, at("2026-03-10 23:00+01:00")) is None
 
 
 def test_an_hour_that_clocks_skip_is_never_open():
@@ -111,9 +118,9 @@ def test_an_hour_that_clocks_skip_is_never_open():
     skipped = calendar(daysOfWeek=["sun"], hoursOfDay=["2"], timezone="Europe/Berlin")
     assert changes(skipped, "2026-03-28 12:00", 1) == ["Sun 05 Apr 02:00 opens"]
     partly = calendar(windows=[{"days": ["sun"], "from": "01:30", "to": "02:30"}], timezone="Europe/Berlin")
-    assert next_change(partly, at("2026-03-29 01:30+01:00")) == Change(at("2026-03-29 01:00"), opens=False)
+    assert next_change(partly, at("2026-03-29 01:30+01:00")) == WindowChange(at("2026-03-29 01:00"), opens=False)
     later = calendar(windows=[{"days": ["sun"], "from": "02:30", "to": "03:30"}], timezone="Europe/Berlin")
-    assert next_change(later, at("2026-03-29 00:00")) == Change(at("2026-03-29 01:00"), opens=True)
+    assert next_change(later, at("2026-03-29 00:00")) == WindowChange(at("2026-03-29 01:00"), opens=True)
 
 
 def test_an_hour_that_clocks_show_twice_is_open_twice():
@@ -141,54 +148,62 @@ def test_a_day_that_a_zone_skips_has_no_window_though_its_night_has_an_end():
 def test_what_never_opens_or_never_closes_has_no_change(fields):
     found = calendar(**fields)
     assert next_change(found, at("2026-01-01 12:00")) is None
-    assert active(found, at("2026-01-01 12:00")) is bool(fields)
+    assert is_window_open(found, at("2026-01-01 12:00")) is bool(fields)
 
 
 def test_a_change_is_looked_for_as_far_as_the_horizon():
     """All of 2026 is excepted but its last day."""
     far = calendar(windows=[{"from": "00:00", "to": "24:00"}], exceptions=[{"from": "2020-01-01", "to": "2026-12-30"}])
     opens = at("2026-12-31")
-    assert next_change(far, opens - HORIZON) == Change(opens, opens=True)
-    assert next_change(far, opens - HORIZON - timedelta(seconds=1)) is None
+    assert next_change(far, opens - SEARCH_HORIZON) == WindowChange(opens, opens=True)
+    assert next_change(far, opens - SEARCH_HORIZON - timedelta(seconds=1)) is None
 
 
 def test_an_instant_is_the_same_in_any_zone():
     """A year of New York's own days is an hour longer or shorter when it ends on the other side of a change."""
     far = calendar(windows=[{"from": "00:00", "to": "24:00"}], exceptions=[{"from": "2020-01-01", "to": "2026-12-30"}])
     opens = at("2026-12-31")
-    for instant in (opens - HORIZON, opens - HORIZON - timedelta(seconds=1), at("2026-03-08 06:59:59.5")):
-        assert next_change(far, instant.astimezone(zone("America/New_York"))) == next_change(far, instant)
+    for instant in (opens - SEARCH_HORIZON, opens - SEARCH_HORIZON - timedelta(seconds=1), at("2026-03-08 06:59:59.5")):
+        assert next_change(far, instant.astimezone(load_zone("America/New_York"))) == next_change(far, instant)
 
 
 def test_an_override_counts_until_it_has_passed():
     office = calendar(**OFFICE)
-    longer = Override(at("2026-03-02 20:00+01:00"), open=True)
-    assert active(office, at("2026-03-02 19:59:59+01:00"), longer)
-    assert not active(office, longer.until, longer)
-    assert next_change(office, at("2026-03-02 12:00"), longer) == Change(longer.until, opens=False)
-    assert next_change(office, longer.until, longer) == Change(at("2026-03-03 09:00+01:00"), opens=True)
+    longer = ScheduleOverride(at("2026-03-02 20:00+01:00"), open=True)
+    assert is_window_open(office, at("2026-03-02 19:59:59+01:00"), longer)
+    assert not is_window_open(office, longer.until, longer)
+    assert next_change(office, at("2026-03-02 12:00"), longer) == WindowChange(longer.until, opens=False)
+    assert next_change(office, longer.until, longer) == WindowChange(at("2026-03-03 09:00+01:00"), opens=True)
 
 
 def test_an_override_that_ends_in_the_same_state_changes_nothing():
     office = calendar(**OFFICE)
-    skip = Override(at("2026-03-02 18:00+01:00"), open=False)
-    assert next_change(office, at("2026-03-02 12:00"), skip) == Change(at("2026-03-03 09:00+01:00"), opens=True)
-    overnight = Override(at("2026-03-03 10:00+01:00"), open=True)
-    assert next_change(office, at("2026-03-02 12:00"), overnight) == Change(at("2026-03-03 18:00+01:00"), opens=False)
+    skip = ScheduleOverride(at("2026-03-02 18:00+01:00"), open=False)
+    assert next_change(office, at("2026-03-02 12:00"), skip) == WindowChange(at("2026-03-03 09:00+01:00"), opens=True)
+    overnight = ScheduleOverride(at("2026-03-03 10:00+01:00"), open=True)
+    assert next_change(office, at("2026-03-02 12:00"), overnight) == WindowChange(
+        at("2026-03-03 18:00+01:00"), opens=False
+    )
 
 
 def test_an_override_without_an_end_in_sight_has_no_change():
-    assert next_change(calendar(**OFFICE), at("2026-03-02 12:00"), Override(at("2099-01-01"), open=True)) is None
+    assert (
+        next_change(calendar(**OFFICE), at("2026-03-02 12:00"), ScheduleOverride(at("2099-01-01"), open=True)) is None
+    )
 
 
 def test_changes_are_found_up_to_400_days_ahead():
     now = at("2026-01-01")
-    assert next_change(calendar(), now, Override(at("2027-02-05"), open=True)) == Change(at("2027-02-05"), opens=False)
-    assert next_change(calendar(), now, Override(at("2027-02-05 00:00:01"), open=True)) is None
+    assert next_change(calendar(), now, ScheduleOverride(at("2027-02-05"), open=True)) == WindowChange(
+        at("2027-02-05"), opens=False
+    )
+    assert next_change(calendar(), now, ScheduleOverride(at("2027-02-05 00:00:01"), open=True)) is None
 
 
 def test_expired_override_has_no_effect():
-    assert active(calendar(**OFFICE), at("2026-03-02 12:00"), Override(at("2026-03-02 11:00"), open=False))
+    assert is_window_open(
+        calendar(**OFFICE), at("2026-03-02 12:00"), ScheduleOverride(at("2026-03-02 11:00"), open=False)
+    )
 
 
 def test_gap_of_one_minute_after_midnight_closes_the_window():

@@ -51,9 +51,9 @@ def test_an_operation_is_stuck_only_past_a_whole_boot_window_and_a_lock_window()
 
 @pytest.mark.requirement("CLAIM-111")
 def test_a_slots_own_timeout_lengthens_the_job_and_never_shortens_our_budget():
-    assert Settings().job_timeout_of(None) == 300.0
-    assert Settings().job_timeout_of(100) == 300.0
-    assert Settings().job_timeout_of(450) == 450.0
+    assert Settings().effective_job_timeout(None) == 300.0
+    assert Settings().effective_job_timeout(100) == 300.0
+    assert Settings().effective_job_timeout(450) == 450.0
 
 
 @pytest.mark.requirement("CLAIM-126")
@@ -125,9 +125,9 @@ def test_every_setting_says_what_it_is_and_where_it_comes_from():
 
 def test_a_pool_adds_to_a_boot_only_what_it_allows_beyond_the_budget():
     settings = Settings()
-    assert settings.surplus(None) == 0
-    assert settings.surplus(timedelta(minutes=12)) == 0
-    assert settings.surplus(timedelta(minutes=25)) == 25 * 60 - settings.boot_budget
+    assert settings.extra_provision_time(None) == 0
+    assert settings.extra_provision_time(timedelta(minutes=12)) == 0
+    assert settings.extra_provision_time(timedelta(minutes=25)) == 25 * 60 - settings.boot_budget
 
 
 @pytest.mark.requirement("CHANGE-5")

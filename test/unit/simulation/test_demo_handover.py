@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime, timedelta
 
-from homelab_simulation.demo.handover import Step, steps
+from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 
 START = datetime(2026, 1, 1, 12, tzinfo=UTC)
 MANAGER, AGENT, KUBELET = "homelab-autoscaler", "homelab-autoscaler-agent", "kube-sandbox"
@@ -39,31 +39,37 @@ HANDOVER = [
 
 
 def after(writes):
-    return {step: round(at - START.timestamp(), 3) for step, at in steps(writes).items()}
+    return {step: round(at - START.timestamp(), 3) for step, at in reclaim_step_times(writes).items()}
 
 
 def test_each_step_is_the_write_that_made_it_true():
     assert after(HANDOVER) == {
-        Step.ASKED: 0.1,
-        Step.HELD: 0.2,
-        Step.CORDONED: 0.4,
-        Step.EJECTED: 0.7,
-        Step.UNSCHEDULED: 0.8,
-        Step.CLEAR: 0.9,
+        ReclaimStep.REQUESTED: 0.1,
+        ReclaimStep.RECLAIMED: 0.2,
+        ReclaimStep.CORDONED: 0.4,
+        ReclaimStep.PODS_DELETED: 0.7,
+        ReclaimStep.SCHEDULE_DISABLED: 0.8,
+        ReclaimStep.PODS_GONE: 0.9,
     }
 
 
 def test_a_machine_is_not_clear_while_a_pod_is_on_its_way_out():
-    assert list(after(HANDOVER[:9])) == [Step.ASKED, Step.HELD, Step.CORDONED, Step.EJECTED, Step.UNSCHEDULED]
+    assert list(after(HANDOVER[:9])) == [
+        ReclaimStep.REQUESTED,
+        ReclaimStep.RECLAIMED,
+        ReclaimStep.CORDONED,
+        ReclaimStep.PODS_DELETED,
+        ReclaimStep.SCHEDULE_DISABLED,
+    ]
 
 
 def test_who_else_has_to_go_is_not_known_before_the_manager_has_gone_on():
-    assert list(after(HANDOVER[:7])) == [Step.ASKED, Step.HELD, Step.CORDONED]
+    assert list(after(HANDOVER[:7])) == [ReclaimStep.REQUESTED, ReclaimStep.RECLAIMED, ReclaimStep.CORDONED]
 
 
 def test_a_pod_that_is_told_a_second_time_to_end_was_told_before():
     forced = write(10.8, MANAGER, "delete", "pods", name="two", kind="DELETED")
-    assert after([*HANDOVER[:9], forced]) == after(HANDOVER) | {Step.CLEAR: 10.8}
+    assert after([*HANDOVER[:9], forced]) == after(HANDOVER) | {ReclaimStep.PODS_GONE: 10.8}
 
 
 def test_what_others_do_to_their_pods_and_nodes_is_no_step():

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_autoscaler.schedule.grammar import faults, read
+from homelab_autoscaler.schedule.parser import parse_schedule, validate_spec
 from homelab_autoscaler.schedule.window import next_change
 from homelab_simulation.demo import workstation
 
@@ -14,7 +14,7 @@ HOURS = [datetime(2026, 1, 1, 0, 30, tzinfo=UTC) + timedelta(hours=hour) for hou
 
 def test_it_begins_on_the_next_tuesday_evening_and_never_behind_the_present():
     for now in HOURS:
-        opens = workstation.evening(now)
+        opens = workstation.next_window_start(now)
         assert f"{opens:%a %H:%M %Z}" in {"Tue 19:00 CET", "Tue 19:00 CEST"}
         assert timedelta(hours=1) <= opens - now <= timedelta(days=7, hours=2)
 
@@ -22,12 +22,12 @@ def test_it_begins_on_the_next_tuesday_evening_and_never_behind_the_present():
 @pytest.mark.parametrize("factor", [1, 20, 200])
 def test_its_schedule_opens_then_and_closes_twelve_hours_later(factor):
     for now in HOURS[::5]:
-        opens = workstation.evening(now)
-        machine = ScheduledMachine.from_json(workstation.hours(opens.date(), factor))
-        assert list(faults(machine.spec)) == []
-        calendar = read(machine.spec.schedule)
+        opens = workstation.next_window_start(now)
+        machine = ScheduledMachine.from_json(workstation.nightly_schedule(opens.date(), factor))
+        assert list(validate_spec(machine.spec)) == []
+        calendar = parse_schedule(machine.spec.schedule)
         changes = [next_change(calendar, opens - timedelta(minutes=15)), next_change(calendar, opens)]
         assert [(change.at, change.opens) for change in changes] == [
             (opens, True),
-            (opens + workstation.NIGHT, False),
+            (opens + workstation.WINDOW_LENGTH, False),
         ]

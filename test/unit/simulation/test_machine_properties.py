@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from homelab_simulation.machines.fleet import Fleet
 from homelab_simulation.machines.ledger import PowerLedger
-from homelab_simulation.machines.machine import Surroundings
+from homelab_simulation.machines.machine import MachineContext
 from homelab_simulation.machines.spec import Behaviour, Firmware, MachineSpec, Power
 from kube_sandbox.clock import ManualSandboxClock
 from kube_sandbox.kubelet.node_agent import KubeletTimings
@@ -41,7 +41,7 @@ def test_every_order_of_events_leaves_a_consistent_machine(steps, initially_on):
     async def story():
         clock = ManualSandboxClock()
         ledger = PowerLedger(clock.now)
-        around = Surroundings(clock, ledger, lambda user: None, KubeletTimings())
+        around = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
         spec = MachineSpec("m1", behaviour=Behaviour(join_refused=True), initially_on=initially_on)
         fleet = Fleet(around, [spec])
         fleet.start()

@@ -3,10 +3,10 @@ import json
 
 import pytest
 
-from homelab_simulation.machines.declare import machine_from_json, machines_from_file
+from homelab_simulation.machines.config import machine_from_json, machines_from_file
 from homelab_simulation.machines.fleet import Fleet
 from homelab_simulation.machines.ledger import PowerLedger
-from homelab_simulation.machines.machine import Surroundings
+from homelab_simulation.machines.machine import MachineContext
 from homelab_simulation.machines.spec import Behaviour, Firmware, MachineSpec, Power
 from kube_sandbox.clock import ManualSandboxClock
 from kube_sandbox.kubelet.node_agent import KubeletTimings
@@ -18,7 +18,7 @@ def scenario(story, *specs, path=None):
     async def run():
         clock = ManualSandboxClock()
         ledger = PowerLedger(clock.now, path)
-        around = Surroundings(clock, ledger, lambda user: None, KubeletTimings())
+        around = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
         fleet = Fleet(around, specs or [spec()])
         fleet.start()
         try:

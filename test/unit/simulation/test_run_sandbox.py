@@ -1,6 +1,6 @@
 import pytest
 
-from homelab_autoscaler.cli.failure import UsageError
+from homelab_autoscaler.cli.errors import UsageError
 from homelab_simulation.run_sandbox import SandboxFlags, run
 
 

@@ -4,9 +4,9 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
-from homelab_autoscaler.schedule.of_slot import Closed
-from homelab_autoscaler.webhook.claims import NO_DEADLINE, ClaimAdmission
-from homelab_autoscaler.webhook.slots import GroupAdmission, SlotAdmission
+from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, ClaimValidator
+from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
 MANAGER = "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
 
@@ -25,7 +25,7 @@ def review(obj, operation="CREATE", old=None, user="alice", subresource=""):
 
 
 def claim_admission(make, *claims, slot=True):
-    return ClaimAdmission(
+    return ClaimValidator(
         lambda ns, n: make.slot(n) if slot else None,
         lambda ns, n: claims,
         lambda ns, n: None,
@@ -81,7 +81,7 @@ def test_only_the_manager_claims_for_itself_and_for_schedules(make, call):
 
 @pytest.mark.requirement("CLAIM-120")
 def test_a_claim_without_a_deadline_is_allowed_with_a_warning(make):
-    assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE]
+    assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE_WARNING]
     dated = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
     assert not claim_admission(make)(review(dated)).warnings
 
@@ -101,7 +101,7 @@ def test_a_claim_whose_time_is_over_before_it_begins_is_refused_with_the_present
 
 def slot_admission(make, slots=(), claims=(), policy=None, *, group=True):
     found = (make.group() if group is True else group) or None
-    return SlotAdmission(
+    return SlotValidator(
         lambda ns, n: found, lambda node: slots, lambda ns, n: claims, policy or PodPolicy(), lambda ns, n: False
     )
 
@@ -126,7 +126,7 @@ def test_the_node_name_is_fixed_while_a_claim_is_live(make):
 
 @pytest.mark.requirement("RECLAIM-35")
 def test_a_slot_whose_owner_has_the_machine_keeps_its_node(make):
-    judge = SlotAdmission(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
+    judge = SlotValidator(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
     renamed = make.slot(spec={"kubernetesNodeName": "another"})
     assert (
         "its owner has the machine" in causes(judge(review(renamed, "UPDATE", make.slot())))["spec.kubernetesNodeName"]
@@ -145,7 +145,7 @@ def test_wake_packets_need_the_component_that_lets_them_out(make):
     slot = make.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
     refused = causes(slot_admission(make)(review(slot)))
     assert "add the component config/components/wake-on-lan" in refused["spec.power.startup.wakeOnLan"]
-    assert slot_admission(make, policy=PodPolicy(wake_packets=True))(review(slot)).allowed
+    assert slot_admission(make, policy=PodPolicy(allow_wake_on_lan=True))(review(slot)).allowed
     # A slot that was there before the component went must stay editable.
     assert slot_admission(make)(review(slot, "UPDATE", slot)).allowed
 
@@ -195,7 +195,7 @@ def test_a_slot_that_is_being_deleted_is_never_refused(make):
 
 
 def test_a_minimum_that_cannot_be_reached_is_a_warning(make):
-    decision = GroupAdmission(lambda ns, n: [make.slot()])(review(make.group(minSize=3)))
+    decision = GroupValidator(lambda ns, n: [make.slot()])(review(make.group(minSize=3)))
     assert decision.allowed
     assert "spec.minSize is 3, but the pool has 1 slots" in decision.warnings[0]
 
@@ -223,7 +223,7 @@ def test_a_taint_by_which_kubernetes_keeps_pods_away_cannot_be_put_on_by_a_slot(
 
 def test_a_pool_cannot_begin_to_wait_for_a_taint_that_a_slot_puts_on(make):
     slot = make.slot(spec={"nodeTaints": [STARTING]})
-    judge = GroupAdmission(lambda ns, n: [slot])
+    judge = GroupValidator(lambda ns, n: [slot])
     waiting = make.group(nodeReadinessTaints=[STARTING])
     said = causes(judge(review(waiting, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
     assert 'slot "worker-01" spec.nodeTaints[0]' in said
@@ -231,14 +231,14 @@ def test_a_pool_cannot_begin_to_wait_for_a_taint_that_a_slot_puts_on(make):
 
 
 def test_a_pool_of_which_nobody_knows_the_size_is_a_warning(make):
-    judge = GroupAdmission(lambda ns, n: [make.slot()])
+    judge = GroupValidator(lambda ns, n: [make.slot()])
     (said,) = judge(review(make.group())).warnings
     assert "how much cpu and memory" in said
     assert "spec.template.capacity" in said
     (said,) = judge(review(make.group(template={"capacity": {"cpu": "4"}}))).warnings
     assert "how much memory a machine" in said
     sized = [make.slot(spec={"capacity": {"cpu": "4", "memory": "8Gi"}})]
-    assert not GroupAdmission(lambda ns, n: sized)(review(make.group())).warnings
+    assert not GroupValidator(lambda ns, n: sized)(review(make.group())).warnings
     assert not judge(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
 
 
@@ -276,7 +276,7 @@ def test_an_account_whose_token_is_not_mounted_is_a_warning(make):
 
 
 def outside_hours(make, closed, **metadata):
-    admission = ClaimAdmission(
+    admission = ClaimValidator(
         lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)
     )
     return admission(review(make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T12:00:00Z"}, **metadata)))
@@ -284,7 +284,7 @@ def outside_hours(make, closed, **metadata):
 
 @pytest.mark.requirement("SCHEDULE-21")
 def test_a_claim_outside_the_hours_of_its_slot_is_told_until_when_and_how_to_mean_it(make):
-    closed = Closed('it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET', make.at(3600))
+    closed = ClosedSchedule('it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET', make.at(3600))
     decision = outside_hours(make, closed)
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" is not to be had: it is outside the hours of schedule "office": '
@@ -296,7 +296,7 @@ def test_a_claim_outside_the_hours_of_its_slot_is_told_until_when_and_how_to_mea
 
 @pytest.mark.requirement("SCHEDULE-11")
 def test_a_kill_switch_is_passed_by_no_annotation(make):
-    killed = Closed('the kill switch of schedule "office" is on', None, killed=True)
+    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
     decision = outside_hours(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" is not to be had: the kill switch of schedule "office" is on'
@@ -304,8 +304,8 @@ def test_a_kill_switch_is_passed_by_no_annotation(make):
 
 
 def test_the_manager_claims_as_the_schedule_says_and_is_not_asked(make):
-    closed = Closed("outside", None)
-    admission = ClaimAdmission(
+    closed = ClosedSchedule("outside", None)
+    admission = ClaimValidator(
         lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)
     )
     assert admission(review(make.claim(call="Schedule"), user=MANAGER)).allowed

@@ -10,7 +10,7 @@ from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
 from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
-from homelab_autoscaler.webhook.assemble import PATH_CLAIMS, PATH_GROUPS, PATH_RECLAIMS, PATH_SLOTS, handlers
+from homelab_autoscaler.webhook.handlers import PATH_CLAIMS, PATH_GROUPS, PATH_RECLAIMS, PATH_SLOTS, build_handlers
 
 
 class Server:
@@ -52,7 +52,7 @@ class Empty:
 
 
 def judges(manager, namespace=None):
-    return handlers(manager, PodPolicy(), "manager", namespace, by_slot="s", by_node="n", by_group="g")
+    return build_handlers(manager, PodPolicy(), "manager", namespace, by_slot="s", by_node="n", by_group="g")
 
 
 @pytest.mark.requirement("CHANGE-13")

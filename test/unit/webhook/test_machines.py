@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
-from homelab_autoscaler.webhook.machines import ScheduledMachineAdmission
+from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
 
 MANAGER = "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]}
@@ -28,7 +28,7 @@ def scheduled(**schedule):
 
 
 def review(make, body, old=None, *, user="alice", others=(), slot=True, subresource=""):
-    admission = ScheduledMachineAdmission(
+    admission = ScheduledMachineValidator(
         lambda namespace, name: make.slot(name) if slot else None,
         lambda namespace, name: [ScheduledMachine.from_json(other) for other in others],
         MANAGER,

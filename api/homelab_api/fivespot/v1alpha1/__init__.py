@@ -1,5 +1,6 @@
-"""5spot.finos.org/v1alpha1: ScheduledMachine, its words and its marks."""
+"""5spot.finos.org/v1alpha1: the ScheduledMachine kind with its enums, labels and annotations."""
 
+from homelab_api.fivespot.v1alpha1.enums import MachineCondition, MachinePhase, MachineReason, Mode
 from homelab_api.fivespot.v1alpha1.scheduled_machine import (
     ANNOTATION_ABANDON,
     ANNOTATION_APPLIED_TAINTS,
@@ -24,7 +25,6 @@ from homelab_api.fivespot.v1alpha1.scheduled_machine import (
     ScheduleException,
     TimeWindow,
 )
-from homelab_api.fivespot.v1alpha1.vocabulary import MachineCondition, MachinePhase, MachineReason, Mode
 
 __all__ = [
     "ANNOTATION_ABANDON",

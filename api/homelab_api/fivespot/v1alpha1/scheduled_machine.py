@@ -1,8 +1,8 @@
-"""ScheduledMachine: a machine that joins the cluster when its window opens, and leaves when it closes.
+"""ScheduledMachine: a machine that joins the cluster when its schedule window opens and leaves when it closes.
 
-Fields that the original has keep their names, types, defaults and bounds, so that a manifest written for it applies
-unchanged. Nothing here is stricter than it was there: what cannot be understood is told by `schedule.grammar`, at
-admission and by the controller, and never keeps an object from being switched off, deleted or freed.
+The kind comes from finos/5-spot. Its fields keep their names, types, defaults and bounds, so existing manifests apply
+unchanged. The schema is no stricter than 5-spot's. The webhook and the controller do the remaining validation, and an
+invalid object can always be disabled, deleted and finalized. See docs/design/schedules.md.
 """
 
 from __future__ import annotations
@@ -11,127 +11,127 @@ from typing import Annotated, ClassVar, Final, TypeAlias
 
 from pydantic import Field
 
-from homelab_api.fivespot.v1alpha1.vocabulary import MachinePhase, Mode
+from homelab_api.fivespot.v1alpha1.enums import MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import AnyObject, Bounds, ListKind, Nullable, OneOf, Rule, Shown, Unbounded
+from homelab_api.schema import AnyObject, Bounds, CelRule, ExplicitDefault, ListType, Nullable, OneOf, Unbounded
+from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.nodeclaim import SlotRef
-from homelab_api.v2alpha1.vocabulary import Call
 
 GROUP: Final = "5spot.finos.org"
-"""API group of ScheduledMachine, and the prefix of its labels, annotations and finalizer."""
+"""API group of ScheduledMachine. Also the prefix of its labels, annotations and finalizer."""
 FINALIZER: Final = f"{GROUP}/scheduledmachine"
-"""On a ScheduledMachine from its first pass on: its machine leaves before the object does."""
+"""On a ScheduledMachine, from the first reconcile: the machine is removed before the object is deleted."""
 LABEL_SCHEDULED_MACHINE: Final = f"{GROUP}/scheduled-machine"
-"""On what was made for a ScheduledMachine: its name."""
+"""On objects created for a ScheduledMachine: its name."""
 ANNOTATION_MACHINE_UID: Final = f"{GROUP}/scheduled-machine-uid"
-"""On the same: its uid. What carries another one is not ours, whatever its name."""
+"""On objects created for a ScheduledMachine: its UID. An object with another UID is never treated as its own."""
 ANNOTATION_OVERRIDE: Final = f"{GROUP}/override"
-"""`<until>/<on|off>`: until that instant the window is open, or closed, whatever the schedule says."""
+"""`<until>/<on|off>`: forces the schedule window open or closed until the given time."""
 ANNOTATION_OUTSIDE_WINDOW: Final = f"{GROUP}/outside-window"
-"""`true` on a claim made by hand: its machine is wanted though no window is open."""
+"""`true` on a manual claim: requests the machine even though no schedule window is open."""
 ANNOTATION_RECLAIM_DISABLED: Final = f"{GROUP}/reclaim-disabled"
-"""On a ScheduledMachine: the request for which its schedule was switched off. Enabled beside this: enabled since."""
+"""On a ScheduledMachine: the reclaim that disabled it. If `enabled` is true as well, it was enabled again since."""
 ANNOTATION_RETURN_NOW: Final = f"{GROUP}/return-now"
-"""On a ScheduledMachine of Cluster API: a person gives the machine back, without a pause. Taken off when it is used."""
+"""On a Cluster API ScheduledMachine: returns the reclaimed machine without delay. Removed once it is used."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
-"""On a ScheduledMachine in deletion: its own uid lets it go though its machine's deletion is stuck."""
+"""On a ScheduledMachine that is being deleted: set to its own UID to finish even if the machine's removal is stuck."""
 ANNOTATION_APPLIED_TAINTS: Final = f"{GROUP}/applied-taints"
-"""On a node: JSON, the taints that a ScheduledMachine put there, each as key and effect."""
+"""On a node: JSON list of the taints that a ScheduledMachine added, identified by key and effect."""
 
-Text: TypeAlias = Annotated[str, Unbounded()]
-"""What the original's CRD does not bound is not bounded here: `schedule.grammar` reads it."""
-Word: TypeAlias = Annotated[str, Bounds(max_length=316)]
+UnboundedString: TypeAlias = Annotated[str, Unbounded()]
+"""A string without a length limit, as in 5-spot's CRD. The operator validates it when it parses the value."""
+ShortString: TypeAlias = Annotated[str, Bounds(max_length=316)]
 
 
 class TimeWindow(KubeModel):
-    """A span of the day, to the minute by the wall clock."""
+    """A time range within a day, in wall-clock minutes."""
 
-    days: Annotated[list[Word], ListKind("atomic"), Bounds(max_items=7)] = Field(default_factory=list)
-    """Days on which the window begins, like `mon-fri`; none means every day."""
+    days: Annotated[list[ShortString], ListType("atomic"), Bounds(max_items=7)] = Field(default_factory=list)
+    """Days on which the window starts, for example `mon-fri`. Empty means every day."""
     from_: Annotated[str, Bounds(max_length=16)] = Field(alias="from")
-    """First minute, like `"22:30"`."""
+    """Start time (inclusive), for example `"22:30"`."""
     to: Annotated[str, Bounds(max_length=16)]
-    """The minute at which it ends, `"24:00"` for midnight; one before `from` is on the next day."""
+    """End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day."""
 
 
 class ScheduleException(KubeModel):
-    """Days without a window, by the schedule's own calendar."""
+    """A range of days on which no window is open, in the schedule's time zone."""
 
     from_: Annotated[str, Bounds(max_length=16)] = Field(alias="from")
-    """First day, like `"2026-12-24"`."""
+    """First day, for example `"2026-12-24"`."""
     to: Annotated[str, Bounds(max_length=16)] = ""
-    """Last day; absent: the first is the only one."""
+    """Last day (inclusive). Defaults to `from`."""
     reason: Annotated[str, Bounds(max_length=256)] = ""
-    """Why, for people."""
+    """Human-readable reason."""
 
 
 class Schedule(KubeModel):
-    """When the machine serves: the union of whole hours on weekdays and of windows, without the exceptions."""
+    """When the machine is in the cluster: `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`."""
 
-    days_of_week: Annotated[list[Text], ListKind("atomic")] = Field(default_factory=list)
-    """Days like `mon`, or ranges like `fri-mon`; commas join them."""
-    hours_of_day: Annotated[list[Text], ListKind("atomic")] = Field(default_factory=list)
-    """Whole hours like `9`, or ranges like `9-17`, both ends included; commas join them."""
-    windows: Annotated[list[TimeWindow], ListKind("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
-    """Spans to the minute, beside the hours above."""
-    exceptions: Annotated[list[ScheduleException], ListKind("atomic"), Bounds(max_items=512)] = Field(
+    days_of_week: Annotated[list[UnboundedString], ListType("atomic")] = Field(default_factory=list)
+    """Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas."""
+    hours_of_day: Annotated[list[UnboundedString], ListType("atomic")] = Field(default_factory=list)
+    """Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas."""
+    windows: Annotated[list[TimeWindow], ListType("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
+    """Time ranges with minute precision, in addition to `hoursOfDay`."""
+    exceptions: Annotated[list[ScheduleException], ListType("atomic"), Bounds(max_items=512)] = Field(
         default_factory=list
     )
     """Days on which no window is open."""
     timezone: Annotated[str, Bounds(max_length=64)] = "UTC"
-    """Name of the time zone whose clocks count, like `Europe/Berlin`."""
+    """Time zone of the schedule, for example `Europe/Berlin`."""
     enabled: bool = True
-    """Whether the schedule is followed. Leave it out of Git: a reclaim switches it off."""
+    """Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false."""
 
 
 class EmbeddedObject(KubeModel):
-    """An object of Cluster API, as it is to be made."""
+    """Template for a Cluster API provider object."""
 
-    api_version: Text
-    """Its group and version, like `infrastructure.cluster.x-k8s.io/v1beta1`."""
-    kind: Text
-    """Its kind."""
+    api_version: UnboundedString
+    """API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`."""
+    kind: UnboundedString
+    """Kind of the object."""
     spec: Annotated[JsonObject, AnyObject()]
-    """Its spec, passed on as it is."""
+    """Spec of the object, passed on unchanged."""
 
 
 class MachineTemplate(KubeModel):
-    """What the Machine carries beside our own marks."""
+    """Additional metadata for the Cluster API Machine."""
 
-    labels: dict[str, Text] = Field(default_factory=dict)
-    """Its labels."""
-    annotations: dict[str, Text] = Field(default_factory=dict)
-    """Its annotations."""
+    labels: dict[str, UnboundedString] = Field(default_factory=dict)
+    """Labels to add to the Machine."""
+    annotations: dict[str, UnboundedString] = Field(default_factory=dict)
+    """Annotations to add to the Machine."""
 
 
 class NodeTaint(KubeModel):
-    """A taint of the machine's node."""
+    """A taint for the machine's node."""
 
-    key: Text
-    """Its key."""
-    value: Annotated[Text | None, Nullable()] = None
-    """Its value; an empty one is none."""
+    key: UnboundedString
+    """Taint key."""
+    value: Annotated[UnboundedString | None, Nullable()] = None
+    """Taint value. An empty value is the same as none."""
     effect: Annotated[str, OneOf(("NoSchedule", "PreferNoSchedule", "NoExecute"))]
-    """What it does to pods that do not tolerate it."""
+    """Effect on pods that do not tolerate the taint."""
 
 
-NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListKind("atomic")]
+NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic")]
 
 
-_SLOT_OR_CLUSTER: Final = Rule(
+_SLOT_OR_CLUSTER: Final = CelRule(
     "has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))",
     "name a slot in slotRef, or set clusterName, bootstrapSpec and infrastructureSpec",
     reason="FieldValueRequired",
 )
-_SLOT_ALONE: Final = Rule(
+_SLOT_EXCLUDES_CLUSTER_API: Final = CelRule(
     "!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || "
     "has(self.machineTemplate) || has(self.nodeTaints))",
     "clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are for Cluster API: take them "
     "out, or take slotRef out",
     reason="FieldValueForbidden",
 )
-_SAME_SLOT: Final = Rule(
+_SLOT_IS_IMMUTABLE: Final = CelRule(
     "has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)",
     "slotRef is immutable: delete this ScheduledMachine and make a new one",
     reason="FieldValueForbidden",
@@ -139,136 +139,136 @@ _SAME_SLOT: Final = Rule(
 
 
 class ScheduledMachineSpec(Spec):
-    """Which machine, when, and how it leaves."""
+    """The machine, its schedule and how it is removed."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_ALONE, _SAME_SLOT)
+    rules: ClassVar[tuple[CelRule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_EXCLUDES_CLUSTER_API, _SLOT_IS_IMMUTABLE)
 
     schedule: Schedule
-    """When it serves."""
+    """When the machine is in the cluster."""
     slot_ref: SlotRef | None = None
-    """The slot whose machine serves by this schedule. Immutable; without it the machine is one of Cluster API."""
+    """The slot that follows this schedule. Immutable. If omitted, the machine is created through Cluster API."""
     mode: Annotated[Mode, OneOf(tuple(Mode))] = Mode.ALWAYS
-    """For a slot: whether an open window claims the machine, or only lets others claim it."""
+    """Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it."""
     cluster_name: Annotated[str | None, Bounds(min_length=1, max_length=63)] = None
     """The Cluster API cluster that the machine joins."""
     bootstrap_spec: EmbeddedObject | None = None
-    """What prepares the machine for its cluster."""
+    """The Cluster API bootstrap config to create for the machine."""
     infrastructure_spec: EmbeddedObject | None = None
-    """What reaches the machine."""
+    """The Cluster API infrastructure object to create for the machine."""
     machine_template: Annotated[MachineTemplate | None, Nullable()] = None
-    """Labels and annotations of the Machine."""
+    """Labels and annotations for the Cluster API Machine."""
     priority: Annotated[int, Bounds(minimum=0, maximum=255)] = 50
-    """Kept for manifests that have it; without effect."""
-    graceful_shutdown_timeout: Text = "5m"
-    """How long the machine serves on after its window, so that work can end."""
-    node_drain_timeout: Text = "5m"
-    """How long its pods may take to leave after that."""
-    kill_switch: Annotated[bool, Shown()] = False
-    """The machine leaves at once, without grace and drain, and stays away until this is off."""
+    """Has no effect. Accepted for compatibility with 5-spot manifests."""
+    graceful_shutdown_timeout: UnboundedString = "5m"
+    """Grace period after the window closes, so that running work can finish before the drain starts."""
+    node_drain_timeout: UnboundedString = "5m"
+    """Maximum duration of the drain that follows the grace period."""
+    kill_switch: Annotated[bool, ExplicitDefault()] = False
+    """Remove the machine immediately, without grace period or drain, and keep it out while this is true."""
     kill_if_commands: Annotated[
-        list[Annotated[str, Bounds(min_length=1, max_length=256)]] | None, ListKind("atomic"), Bounds(max_items=100)
+        list[Annotated[str, Bounds(min_length=1, max_length=256)]] | None, ListType("atomic"), Bounds(max_items=100)
     ] = None
-    """When a process of the machine's owner matches one of these, the machine is given back at once (opt-in)."""
+    """Process patterns (opt-in). The machine is reclaimed immediately when a process of its owner matches one."""
     node_taints: NodeTaints | None = None
-    """Taints that the machine's node carries while it serves."""
+    """Taints to apply to the machine's node while it is in the cluster."""
 
 
 class ObjectRef(KubeModel):
-    """An object that was made for a ScheduledMachine, or a node."""
+    """A reference to a node or to an object created for a ScheduledMachine."""
 
-    api_version: Word = ""
-    """Its group and version."""
-    kind: Word = ""
-    """Its kind."""
-    name: Word
-    """Its name."""
-    namespace: Word = ""
-    """Its namespace, empty for the ScheduledMachine's own."""
-    uid: Word = ""
-    """Its identity."""
+    api_version: ShortString = ""
+    """API group and version of the object."""
+    kind: ShortString = ""
+    """Kind of the object."""
+    name: ShortString
+    """Name of the object."""
+    namespace: ShortString = ""
+    """Namespace of the object. Empty means the namespace of the ScheduledMachine."""
+    uid: ShortString = ""
+    """UID of the object."""
 
 
 class ClaimRef(KubeModel):
-    """The claim that the machine serves by."""
+    """A reference to the NodeClaim that keeps the machine on."""
 
-    name: Word
-    """Its name."""
-    uid: Word
-    """Its identity."""
+    name: ShortString
+    """Name of the claim."""
+    uid: ShortString
+    """UID of the claim."""
     call: Call | None = None
-    """Who asked for it."""
+    """Source of the claim."""
 
 
 class ReclaimStatus(KubeModel):
-    """The last time that the machine went back to its owner."""
+    """The most recent reclaim of the machine."""
 
-    node_name: Word = ""
-    """The node that left."""
-    node_uid: Word = ""
-    """Its identity; with `requestedAt` that of the request."""
+    node_name: ShortString = ""
+    """Name of the reclaimed node."""
+    node_uid: ShortString = ""
+    """UID of the node. Together with `requestedAt`, it identifies the request."""
     reason: Annotated[str, Bounds(max_length=1024)] = ""
-    """Why, as it was asked for."""
-    requested_at: Word = ""
-    """The instant that the request stated: text, compared for equality only."""
+    """Reason given in the request."""
+    requested_at: ShortString = ""
+    """Time given in the request. It is treated as text and only compared for equality."""
     by_hand: bool | None = None
-    """A person took this machine of Cluster API: enabling the schedule does not bring it back."""
+    """A user reclaimed this Cluster API machine manually, so enabling the schedule does not return it."""
     handled_at: Time | None = None
-    """When it was done."""
+    """When the reclaim was completed."""
     disabled_generation: int | None = None
-    """The first generation that was seen after the schedule was switched off for it."""
+    """First generation observed after the reclaim disabled the schedule."""
     returned_at: Time | None = None
-    """When its schedule took the machine back: from then on this return is among `returns`."""
+    """When the schedule returned the machine to the cluster. Once set, this return is included in `returns`."""
     returns: int = 0
-    """How often the machine came back since, in short succession."""
+    """Number of automatic returns in short succession. Each one increases the delay before the next."""
 
 
 class ScheduledMachineStatus(KubeModel):
-    """Reports, and the few instants that must outlast a manager; `schedule.law` lists which of them decide."""
+    """Observed state. It also stores the timestamps and references that must survive a manager restart."""
 
     phase: MachinePhase | None = None
-    """What the machine does."""
+    """Current phase."""
     message: Annotated[str, Bounds(max_length=32768)] = ""
-    """Why, in words."""
+    """Human-readable explanation of the phase."""
     in_schedule: bool = False
     """Whether a window is open."""
     next_activation: Time | None = None
     """When the next window opens."""
     next_cleanup: Time | None = None
-    """When the present window closes; during a grace: when it ends."""
+    """When the current window closes. During a grace period, when the grace period ends."""
     last_scheduled_time: Time | None = None
-    """When its machine was last asked for."""
+    """When the schedule last requested the machine."""
     shutdown_started_at: Time | None = None
-    """When the present grace began."""
+    """When the current grace period started."""
     skip_until: Time | None = None
-    """Until when an open window claims no machine, because somebody ended its claim by hand."""
+    """The machine is not claimed again before this time, because its claim was deleted manually."""
     node_ref: ObjectRef | None = None
     """The machine's node."""
     provider_id: Annotated[str, Bounds(max_length=1024)] = Field(default="", alias="providerID")
-    """The machine's provider id."""
+    """Provider ID of the machine."""
     machine_ref: ObjectRef | None = None
-    """The Machine of Cluster API."""
+    """The Cluster API Machine."""
     bootstrap_ref: ObjectRef | None = None
-    """What prepares it."""
+    """The Cluster API bootstrap config."""
     infrastructure_ref: ObjectRef | None = None
-    """What reaches it."""
+    """The Cluster API infrastructure object."""
     claim_ref: ClaimRef | None = None
-    """The live claim of the slot."""
+    """The active claim of the slot."""
     applied_node_taints: NodeTaints = Field(default_factory=list)
-    """Taints that were put on the node."""
+    """Taints that the operator added to the node."""
     reclaim: ReclaimStatus | None = None
-    """The last emergency reclaim."""
+    """The most recent emergency reclaim."""
     conditions: Conditions = Field(default_factory=list)
-    """Conditions of the machine; see docs/reasons."""
+    """Conditions of the ScheduledMachine. See docs/reasons."""
     observed_generation: int | None = None
-    """The generation of the spec that the status is about."""
+    """Generation of the spec that this status describes."""
 
 
 class ScheduledMachine(TolerantObject):
-    """A machine that serves by the clock."""
+    """A machine that joins and leaves the cluster on a schedule."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(GROUP, "v1alpha1", "ScheduledMachine", "scheduledmachines")
 
     spec: ScheduledMachineSpec
-    """Which machine, when, and how it leaves."""
+    """The machine, its schedule and how it is removed."""
     status: ScheduledMachineStatus = Field(default_factory=ScheduledMachineStatus)
-    """What it does now, and what comes next."""
+    """Current state and the next scheduled change."""

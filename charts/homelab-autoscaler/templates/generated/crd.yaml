@@ -29,19 +29,19 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: 'Slots of the pool.'
+        - description: 'Number of slots in the pool.'
           jsonPath: '.status.slots'
           name: Slots
           type: integer
-        - description: 'Machines whose kubelet speaks.'
+        - description: 'Machines with a kubelet heartbeat.'
           jsonPath: '.status.on'
           name: 'On'
           type: integer
-        - description: 'The others: switched off, or silent.'
+        - description: 'Machines without a kubelet heartbeat.'
           jsonPath: '.status.off'
           name: 'Off'
           type: integer
-        - description: 'Machines that are wanted.'
+        - description: 'Number of requested machines.'
           jsonPath: '.status.target'
           name: Target
           type: integer
@@ -49,7 +49,7 @@ spec:
           jsonPath: '.status.health'
           name: Health
           type: string
-        - description: 'Whether nothing of the pool is switched for now; the condition says until when, and why.'
+        - description: 'Whether power operations are frozen. The Frozen condition gives the reason and end time.'
           jsonPath: '.status.conditions[?(@.type=="Frozen")].status'
           name: Frozen
           type: string
@@ -64,7 +64,7 @@ spec:
       name: v2alpha1
       schema:
         openAPIV3Schema:
-          description: 'A pool: slots whose label `infra.homecluster.dev/group` names it.'
+          description: 'A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`.'
           properties:
             apiVersion:
               description: '`infra.homecluster.dev/v2alpha1`.'
@@ -76,13 +76,13 @@ spec:
               type: object
             spec:
               default: {}
-              description: 'How the pool scales, and what its nodes look like.'
+              description: 'Scaling options and node settings of the pool.'
               properties:
                 adoptRunningMachines:
-                  description: 'Machines that are on when their slot is first seen are kept (an `Adopt` claim) instead of being switched off.'
+                  description: 'Create an `Adopt` claim for a machine that is on when its slot is first seen, instead of powering it off.'
                   type: boolean
                 bootSpacing:
-                  description: 'Least time between two machines of the pool being asked to start; at most 10m. Absent: all at once.'
+                  description: 'Minimum time between two startups in the pool, at most 10m. By default, machines start simultaneously.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -95,21 +95,23 @@ spec:
                 deleteNodeObjects:
                   default: true
                   description: |-
-                    Delete the Node object of a machine that we switched off. If kept, the autoscaler counts it as an unready node.
-                    A pool whose machines suspend instead of going off has to keep it: their kubelets do not register again.
-                    One that merely fell silent keeps its Node object until its next boot: it may be running, cut off from the cluster.
+                    Delete the Node object after powering a machine off. Cluster Autoscaler counts a kept Node as unready.
+
+                    Set this to false if the machines suspend instead of powering off, because their kubelets do not register again. A
+                    machine that only stops sending heartbeats keeps its Node object until its next startup, because it may still be
+                    running without a connection to the cluster.
                   type: boolean
                 drain:
                   default: {}
-                  description: 'How pods leave a machine before it is switched off.'
+                  description: 'How a node is drained before its machine is powered off.'
                   properties:
                     force:
                       default: true
-                      description: 'Delete what has not left by then; if false the machine goes off under it.'
+                      description: 'Delete the remaining pods after the timeout. If false, the machine is powered off while they still run.'
                       type: boolean
                     timeout:
                       default: '5m0s'
-                      description: 'How long pods may take to leave before the machine is switched off.'
+                      description: 'Maximum time to wait for pods to be evicted before the machine is powered off.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -118,10 +120,10 @@ spec:
                           rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                   type: object
                 energy:
-                  description: 'What electricity costs, and when a day begins, for the energy report.'
+                  description: 'Electricity price and time zone for the energy report.'
                   properties:
                     currency:
-                      description: 'The price''s currency, like `EUR`. Nothing is converted.'
+                      description: 'Currency of the price, for example `EUR`. Amounts are never converted.'
                       maxLength: 16
                       minLength: 1
                       type: string
@@ -130,7 +132,7 @@ spec:
                           messageExpression: '''"'' + self + ''" is not a currency: write its three capital letters, like EUR'''
                           rule: 'self.matches(''^[A-Z]{3}$'')'
                     pricePerKWh:
-                      description: 'Price of a kilowatt-hour. Without it no cost is shown.'
+                      description: 'Price per kilowatt-hour. If omitted, no cost is shown.'
                       maxLength: 16
                       minLength: 1
                       type: string
@@ -140,7 +142,7 @@ spec:
                           rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
                     timeZone:
                       default: UTC
-                      description: 'The time zone whose midnight begins a day, like `Europe/Berlin`.'
+                      description: 'Time zone for daily totals, for example `Europe/Berlin`.'
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -153,12 +155,14 @@ spec:
                     - message: 'pricePerKWh and currency go together: give both, like "0.32" and EUR, or neither'
                       rule: 'has(self.pricePerKWh) == has(self.currency)'
                 ignoreDaemonSetsUtilization:
-                  description: 'Pods of DaemonSets do not count as use.'
+                  description: 'Exclude DaemonSet pods from the utilization.'
                   type: boolean
                 maxNodeProvisionTime:
                   description: |-
-                    How long the autoscaler waits for a node. A floor of every claim's deadline, never a ceiling below our budget;
-                    what it has above the boot budget is also added to the waits for registration and readiness.
+                    How long Cluster Autoscaler waits for a node.
+
+                    It can extend a claim's deadline but never shortens it. Any time above the operator's own startup budget is also
+                    added to the registration and readiness timeouts.
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -169,13 +173,13 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
                 maxSize:
-                  description: 'The autoscaler wants at most so many machines; also never more than there are slots that can serve.'
+                  description: 'Maximum number of machines that Cluster Autoscaler requests. Also limited by the number of usable slots.'
                   format: int64
                   maximum: 10000
                   minimum: 0
                   type: integer
                 minSize:
-                  description: 'The autoscaler keeps at least so many machines wanted.'
+                  description: 'Minimum number of machines that Cluster Autoscaler keeps requested.'
                   format: int64
                   maximum: 10000
                   minimum: 0
@@ -188,7 +192,7 @@ spec:
                       - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                         rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                  description: 'Labels put on every node of the pool.'
+                  description: 'Labels added to every node of the pool.'
                   maxProperties: 64
                   type: object
                   x-kubernetes-validations:
@@ -201,18 +205,18 @@ spec:
                       key: node.cilium.io/agent-not-ready
                     - effect: NoExecute
                       key: node.cilium.io/agent-not-ready
-                  description: 'While a node carries one of these it cannot take the pool''s work. The default is Cilium''s; `[]` for none.'
+                  description: 'A node is not ready for pods while it has one of these taints. Defaults to Cilium''s taint. Use `[]` for none.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'The taint''s key, NAME or DOMAIN/NAME.'
+                        description: 'Taint key: NAME or DOMAIN/NAME.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -221,7 +225,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                       value:
-                        description: 'An optional value; it is not part of the taint''s identity.'
+                        description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -239,18 +243,18 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 nodeTaints:
-                  description: 'Taints put on every node of the pool when it is ready.'
+                  description: 'Taints added to every node of the pool when it is ready.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'The taint''s key, NAME or DOMAIN/NAME.'
+                        description: 'Taint key: NAME or DOMAIN/NAME.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -259,7 +263,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                       value:
-                        description: 'An optional value; it is not part of the taint''s identity.'
+                        description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -277,7 +281,7 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 scaleDownGpuUtilizationThreshold:
-                  description: 'As scaleDownUtilizationThreshold, for machines with GPUs.'
+                  description: 'Like `scaleDownUtilizationThreshold`, for machines with GPUs.'
                   maxLength: 16
                   minLength: 1
                   type: string
@@ -286,7 +290,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a fraction: write a decimal number from 0 to 1 in quotes, like "0.5"'''
                       rule: 'self.matches(''^(0([.][0-9]+)?|1([.]0+)?)$'')'
                 scaleDownUnneededTime:
-                  description: 'How long a machine must be unneeded before it is switched off.'
+                  description: 'How long a machine must be unneeded before it is powered off.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -294,7 +298,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit, like 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                 scaleDownUnreadyTime:
-                  description: 'How long a machine must be unready before it is switched off.'
+                  description: 'How long a machine must be unready before it is powered off.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -302,7 +306,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration: write a number with a unit, like 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                 scaleDownUtilizationThreshold:
-                  description: 'A machine used less than this fraction may be switched off.'
+                  description: 'A machine with a utilization below this fraction may be powered off.'
                   maxLength: 16
                   minLength: 1
                   type: string
@@ -311,7 +315,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a fraction: write a decimal number from 0 to 1 in quotes, like "0.5"'''
                       rule: 'self.matches(''^(0([.][0-9]+)?|1([.]0+)?)$'')'
                 template:
-                  description: 'What a machine of the pool offers; needed to scale up from zero.'
+                  description: 'The node that a machine of the pool provides. Required to scale up from zero.'
                   properties:
                     allocatable:
                       additionalProperties:
@@ -322,7 +326,7 @@ spec:
                           - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                             messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                             rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                      description: 'Resources left for pods, if less than `capacity`. Too high a number boots machines on which pods do not fit.'
+                      description: 'Resources available to pods, if less than `capacity`. If too high, machines boot for pods that do not fit.'
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -338,7 +342,7 @@ spec:
                           - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                             messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                             rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                      description: 'Resources of the machine, like `cpu: "16"`.'
+                      description: 'Resources of the machine, for example `cpu: "16"`.'
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -353,7 +357,7 @@ spec:
                           - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'
                             messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                             rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                      description: 'Labels that the node will carry.'
+                      description: 'Labels that the node will have.'
                       maxProperties: 64
                       type: object
                       x-kubernetes-validations:
@@ -361,18 +365,18 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     taints:
-                      description: 'Taints that stay on the node; not the ones that go away while it starts.'
+                      description: 'Permanent taints of the node. Do not list startup taints.'
                       items:
                         properties:
                           effect:
-                            description: 'What it does to pods that do not tolerate it.'
+                            description: 'Effect on pods that do not tolerate the taint.'
                             enum:
                               - NoSchedule
                               - PreferNoSchedule
                               - NoExecute
                             type: string
                           key:
-                            description: 'The taint''s key, NAME or DOMAIN/NAME.'
+                            description: 'Taint key: NAME or DOMAIN/NAME.'
                             maxLength: 316
                             minLength: 1
                             type: string
@@ -381,7 +385,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                 rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                           value:
-                            description: 'An optional value; it is not part of the taint''s identity.'
+                            description: 'Optional value. It is not part of the taint''s identity.'
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
@@ -400,7 +404,7 @@ spec:
                       x-kubernetes-list-type: map
                   type: object
                 zeroOrMaxNodeScaling:
-                  description: 'The autoscaler turns all machines of the pool on or none.'
+                  description: 'Cluster Autoscaler powers on either all machines of the pool or none.'
                   type: boolean
               type: object
               x-kubernetes-validations:
@@ -411,10 +415,10 @@ spec:
                   message: 'the same key and effect is in nodeReadinessTaints: a node that keeps it is never ready, take it out of one of the two'
                   rule: '!has(self.nodeTaints) || !has(self.nodeReadinessTaints) || self.nodeTaints.all(taint, !self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect))'
             status:
-              description: 'Reports. Nothing reads them to decide.'
+              description: 'Observed state of a pool. It is informational and never used for decisions.'
               properties:
                 conditions:
-                  description: 'Conditions of the pool; see docs/reasons.'
+                  description: 'Conditions of the pool. See docs/reasons.'
                   items:
                     properties:
                       lastTransitionTime:
@@ -422,15 +426,15 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: 'Why, in words, with names and numbers.'
+                        description: 'Human-readable details.'
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: 'The generation of the spec that the condition is about.'
+                        description: 'Generation of the spec that the condition describes.'
                         format: int64
                         type: integer
                       reason:
-                        description: 'Why, in one word that a program may match on.'
+                        description: 'Machine-readable reason in CamelCase.'
                         maxLength: 1024
                         type: string
                       status:
@@ -441,7 +445,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: 'What the condition is about.'
+                        description: 'Type of the condition.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -455,7 +459,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 health:
-                  description: 'healthy, degraded, offline or unknown.'
+                  description: 'Health of the pool: healthy, degraded, offline or unknown.'
                   enum:
                     - healthy
                     - degraded
@@ -463,23 +467,23 @@ spec:
                     - unknown
                   type: string
                 lastScaleAction:
-                  description: 'What that change was.'
+                  description: 'Description of the last change of the target size.'
                   maxLength: 256
                   type: string
                 lastScaleAt:
-                  description: 'When the target last changed.'
+                  description: 'When the target size last changed.'
                   format: date-time
                   type: string
                 managerAway:
-                  description: 'The last times in which no manager led, oldest first. The energy report counts them as unknown.'
+                  description: 'Recent periods without a leading manager, oldest first. The energy report counts them as unknown.'
                   items:
                     properties:
                       from:
-                        description: 'When the last leader was last heard of.'
+                        description: 'When the previous leader was last seen.'
                         format: date-time
                         type: string
                       until:
-                        description: 'When the next one began.'
+                        description: 'When the next leader started.'
                         format: date-time
                         type: string
                     required:
@@ -490,23 +494,23 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                 observedGeneration:
-                  description: 'The generation of the spec that the report is about.'
+                  description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
                 'off':
-                  description: 'The others: switched off, or silent. Which of the two, each slot says.'
+                  description: 'Number of machines that are off or have no kubelet heartbeat. Each slot''s status shows which.'
                   format: int64
                   type: integer
                 'on':
-                  description: 'Machines whose kubelet speaks, Ready or not: they are on.'
+                  description: 'Number of machines with a kubelet heartbeat, whether Ready or not.'
                   format: int64
                   type: integer
                 slots:
-                  description: 'Slots whose label names the pool.'
+                  description: 'Number of slots in the pool.'
                   format: int64
                   type: integer
                 target:
-                  description: 'Machines that are wanted: the size that the autoscaler is told.'
+                  description: 'Number of requested machines. This is the target size reported to Cluster Autoscaler.'
                   format: int64
                   type: integer
               type: object
@@ -552,15 +556,15 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: 'The slot whose machine is wanted.'
+        - description: 'The requested slot.'
           jsonPath: '.spec.slotRef.name'
           name: Slot
           type: string
-        - description: 'How far the request is.'
+        - description: 'Phase of the claim.'
           jsonPath: '.status.phase'
           name: Phase
           type: string
-        - description: 'Which consecutive attempt this is.'
+        - description: 'Number of this consecutive startup attempt.'
           jsonPath: '.status.attempt'
           name: Attempt
           type: integer
@@ -568,15 +572,15 @@ spec:
           jsonPath: '.status.reason'
           name: Reason
           type: string
-        - description: 'When the boot must be done.'
+        - description: 'Deadline for the startup.'
           jsonPath: '.spec.deadlineAt'
           name: Deadline
           type: string
-        - description: 'Time since it was withdrawn.'
+        - description: 'Time since the claim was deleted.'
           jsonPath: '.metadata.deletionTimestamp'
           name: Withdrawn
           type: date
-        - description: 'Until when the machine is wanted, if its claim ends by itself.'
+        - description: 'When the claim expires, if it has an expiry time.'
           jsonPath: '.spec.expiresAt'
           name: Until
           type: string
@@ -584,7 +588,7 @@ spec:
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
-        - description: 'Who asked.'
+        - description: 'Source of the claim.'
           jsonPath: '.spec.call'
           name: Call
           priority: 1
@@ -599,7 +603,7 @@ spec:
           name: Job
           priority: 1
           type: string
-        - description: 'Why, in words.'
+        - description: 'Human-readable details.'
           jsonPath: '.status.message'
           name: Message
           priority: 1
@@ -607,7 +611,7 @@ spec:
       name: v2alpha1
       schema:
         openAPIV3Schema:
-          description: 'One request for one machine, from its creation to its end.'
+          description: 'A request for one machine to be on. The machine stays on while the claim is active.'
           properties:
             apiVersion:
               description: '`infra.homecluster.dev/v2alpha1`.'
@@ -618,10 +622,10 @@ spec:
             metadata:
               type: object
             spec:
-              description: 'What is asked for.'
+              description: 'The requested machine and the limits of the request.'
               properties:
                 call:
-                  description: 'Who asks. Immutable; by hand it is Manual.'
+                  description: 'Source of the claim. Use `Manual` when you create a claim yourself. Immutable.'
                   enum:
                     - IncreaseSize
                     - Manual
@@ -633,14 +637,15 @@ spec:
                       reason: FieldValueForbidden
                       rule: 'self == oldSelf'
                 deadlineAt:
-                  description: 'When the boot must be done; absent = never, and a boot that never starts holds the slot for ever.'
+                  description: 'Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely.'
                   format: date-time
                   type: string
                 drainTimeout:
                   description: |-
-                    How long pods may take to leave when this claim ends, in place of the pool's `drain.timeout`; at most 24h. With
-                    `0s` neither pods nor volumes are waited for: the node is cordoned, and its machine goes off with what runs there.
-                    It may be set while the node is drained; from then on the limit only gets shorter, and a longer one changes nothing.
+                    Overrides the pool's `drain.timeout` when this claim ends. At most 24h.
+
+                    With `0s`, the node is cordoned and the machine is powered off without waiting for pods or volumes. You can set this
+                    field during a drain, but only to shorten the drain. A longer value is then ignored.
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -652,13 +657,14 @@ spec:
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 expiresAt:
                   description: |-
-                    Until when the machine is wanted; absent = until somebody withdraws the claim. Only for claims by hand.
-                    Then the claim ends as if it was withdrawn: its pods leave, and its machine goes off. It can be moved while the
-                    claim lives; an instant that is over ends the claim at once.
+                    When the claim expires. Only allowed on Manual claims. If omitted, the claim lasts until it is deleted.
+
+                    On expiry the node is drained and the machine is powered off, as if the claim had been deleted. You can change the
+                    time while the claim is active. A time in the past ends the claim immediately.
                   format: date-time
                   type: string
                 group:
-                  description: 'The pool that it is asked for: a record, the slot''s own label decides. Immutable.'
+                  description: 'Pool that the claim is created for. Informational, because the slot''s label decides the pool. Immutable.'
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -670,7 +676,7 @@ spec:
                       reason: FieldValueForbidden
                       rule: 'self == oldSelf'
                 maxNodeProvisionTime:
-                  description: 'The pool''s number at the time of asking, so that a change of the pool rewrites no history.'
+                  description: 'The pool''s `maxNodeProvisionTime` when the claim was created. Later changes to the pool do not affect it.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -681,11 +687,11 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" must be longer than zero: leave the field out for the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
                 requestedAt:
-                  description: 'When it was asked for.'
+                  description: 'When the machine was requested.'
                   format: date-time
                   type: string
                 slotRef:
-                  description: 'The slot whose machine is wanted. Immutable.'
+                  description: 'The requested slot. Immutable.'
                   properties:
                     name:
                       description: 'Name of a `nodes.infra.homecluster.dev` object.'
@@ -705,7 +711,7 @@ spec:
                       rule: 'self == oldSelf'
                 ttlSecondsAfterFinished:
                   default: 3600
-                  description: 'How long the claim is kept after its end; at least 120.'
+                  description: 'Seconds for which the finished claim is kept. At least 120.'
                   format: int64
                   maximum: 31536000
                   minimum: 120
@@ -722,14 +728,14 @@ spec:
                   reason: FieldValueForbidden
                   rule: '!has(self.expiresAt) || self.call == ''Manual'''
             status:
-              description: 'Written by the claim recorder alone.'
+              description: 'Observed state of a claim. Only the claim recorder writes it.'
               properties:
                 attempt:
-                  description: 'Which consecutive attempt this is; stamped once, on the first pass.'
+                  description: 'Number of this consecutive startup attempt. Set once, on the first reconcile.'
                   format: int64
                   type: integer
                 conditions:
-                  description: 'Conditions of the claim; see docs/reasons.'
+                  description: 'Conditions of the claim. See docs/reasons.'
                   items:
                     properties:
                       lastTransitionTime:
@@ -737,15 +743,15 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: 'Why, in words, with names and numbers.'
+                        description: 'Human-readable details.'
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: 'The generation of the spec that the condition is about.'
+                        description: 'Generation of the spec that the condition describes.'
                         format: int64
                         type: integer
                       reason:
-                        description: 'Why, in one word that a program may match on.'
+                        description: 'Machine-readable reason in CamelCase.'
                         maxLength: 1024
                         type: string
                       status:
@@ -756,7 +762,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: 'What the condition is about.'
+                        description: 'Type of the condition.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -770,20 +776,20 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 energy:
-                  description: 'What the machine used for it, written with its end; absent if it never had the machine.'
+                  description: 'Energy used for the claim. Set when the claim ends. Absent if the claim never had the machine.'
                   properties:
                     joules:
-                      description: 'Its energy; absent with neither a meter nor `watts.idle`.'
+                      description: 'Energy used. Absent if the slot has neither a meter nor `watts.idle`.'
                       format: int64
                       minimum: 0
                       type: integer
                     onSeconds:
-                      description: 'How long the machine was on for it.'
+                      description: 'How long the machine was on for the claim.'
                       format: int64
                       minimum: 0
                       type: integer
                     source:
-                      description: 'Where `joules` comes from.'
+                      description: 'How `joules` was obtained.'
                       enum:
                         - measured
                         - declared
@@ -795,30 +801,30 @@ spec:
                   format: date-time
                   type: string
                 inheritedDebt:
-                  description: 'A claim that this one superseded may have switched the machine on.'
+                  description: 'This claim replaced another one that may have powered the machine on, and inherits its pending shutdown.'
                   type: boolean
                 jobName:
-                  description: 'The startup Job.'
+                  description: 'Name of the startup Job.'
                   maxLength: 253
                   type: string
                 lastShutdownAttemptAt:
-                  description: 'When the last of them was counted.'
+                  description: 'When the last failed shutdown was counted.'
                   format: date-time
                   type: string
                 message:
-                  description: 'Why, in words.'
+                  description: 'Human-readable details.'
                   maxLength: 32768
                   type: string
                 nodeName:
-                  description: 'The Kubernetes node name that the boot was committed to.'
+                  description: 'Name of the Kubernetes node when the startup was committed.'
                   maxLength: 253
                   type: string
                 observedGeneration:
-                  description: 'The generation of the spec that the status is about.'
+                  description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
                 phase:
-                  description: 'How far the request is; absent reads as pending.'
+                  description: 'Phase of the claim. An empty phase means pending.'
                   enum:
                     - pending
                     - booting
@@ -827,7 +833,7 @@ spec:
                     - completed
                   type: string
                 powerRequestedAt:
-                  description: 'When the startup Job was released: the machine is asked to start once per claim.'
+                  description: 'When the startup Job was unsuspended. Power-on is requested only once per claim.'
                   format: date-time
                   type: string
                 readyAt:
@@ -835,7 +841,7 @@ spec:
                   format: date-time
                   type: string
                 reason:
-                  description: 'Why it is in this phase.'
+                  description: 'Why the claim is in this phase.'
                   enum:
                     - StartupJobCreated
                     - MachineReady
@@ -860,16 +866,16 @@ spec:
                     - Abandoned
                   type: string
                 shutdownAttempts:
-                  description: 'Shutdown Jobs that did not switch the machine off; set to 0 by hand to try again at once.'
+                  description: 'Number of shutdown Jobs that failed to power off the machine. Set it to 0 to retry immediately.'
                   format: int64
                   minimum: 0
                   type: integer
                 shutdownJobName:
-                  description: 'The last shutdown Job.'
+                  description: 'Name of the last shutdown Job.'
                   maxLength: 253
                   type: string
                 startedAt:
-                  description: 'When the boot was asked for.'
+                  description: 'When the startup began.'
                   format: date-time
                   type: string
               type: object
@@ -913,15 +919,15 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: 'How far the reclaim is.'
+        - description: 'Phase of the reclaim.'
           jsonPath: '.status.phase'
           name: Phase
           type: string
-        - description: 'Who took the machine back.'
+        - description: 'What triggered the reclaim.'
           jsonPath: '.spec.source'
           name: Source
           type: string
-        - description: Why.
+        - description: 'Why the machine was reclaimed.'
           jsonPath: '.spec.reason'
           name: Reason
           type: string
@@ -932,7 +938,7 @@ spec:
       name: v2alpha1
       schema:
         openAPIV3Schema:
-          description: 'The machine is in its owner''s hands. Named exactly as its slot, so that there is at most one.'
+          description: 'Takes a machine out of the cluster for its owner and leaves it on. Must have the same name as its slot.'
           properties:
             apiVersion:
               description: '`infra.homecluster.dev/v2alpha1`.'
@@ -943,26 +949,26 @@ spec:
             metadata:
               type: object
             spec:
-              description: 'Which machine, and why.'
+              description: 'The reclaimed machine and the reason.'
               properties:
                 nodeUid:
-                  description: 'uid of the node at the time of the request; with `requestedAt` the identity of the request.'
+                  description: 'UID of the node at the time of the request. Together with `requestedAt`, it identifies the request.'
                   maxLength: 64
                   type: string
                 reason:
-                  description: 'Why, in the words of whoever took it back.'
+                  description: 'Human-readable reason for the reclaim.'
                   maxLength: 1024
                   type: string
                 requestedAt:
-                  description: 'The instant that the machine''s agent stated; its clock may be wrong, so it is compared for equality only.'
+                  description: 'Request time reported by the agent. The machine''s clock may be wrong, so it is only compared for equality.'
                   format: date-time
                   type: string
                 scheduledMachine:
-                  description: 'The ScheduledMachine that the slot serves, if any.'
+                  description: 'Name of the slot''s ScheduledMachine, if it has one.'
                   maxLength: 253
                   type: string
                 slotRef:
-                  description: 'The slot whose machine is taken back. Immutable.'
+                  description: 'The slot whose machine is reclaimed. Immutable.'
                   properties:
                     name:
                       description: 'Name of a `nodes.infra.homecluster.dev` object.'
@@ -982,7 +988,7 @@ spec:
                       rule: 'self == oldSelf'
                 source:
                   default: Manual
-                  description: 'Agent, Manual or PowerButton.'
+                  description: 'What triggered the reclaim: Agent, Manual or PowerButton.'
                   enum:
                     - Agent
                     - Manual
@@ -992,10 +998,10 @@ spec:
                 - slotRef
               type: object
             status:
-              description: 'How far the ejection got.'
+              description: 'Progress of a reclaim.'
               properties:
                 conditions:
-                  description: 'Conditions of the reclaim; see docs/reasons.'
+                  description: 'Conditions of the reclaim. See docs/reasons.'
                   items:
                     properties:
                       lastTransitionTime:
@@ -1003,15 +1009,15 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: 'Why, in words, with names and numbers.'
+                        description: 'Human-readable details.'
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: 'The generation of the spec that the condition is about.'
+                        description: 'Generation of the spec that the condition describes.'
                         format: int64
                         type: integer
                       reason:
-                        description: 'Why, in one word that a program may match on.'
+                        description: 'Machine-readable reason in CamelCase.'
                         maxLength: 1024
                         type: string
                       status:
@@ -1022,7 +1028,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: 'What the condition is about.'
+                        description: 'Type of the condition.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -1036,15 +1042,15 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 nodeName:
-                  description: 'The machine''s Kubernetes node.'
+                  description: 'Name of the machine''s Kubernetes node.'
                   maxLength: 253
                   type: string
                 observedGeneration:
-                  description: 'The generation of the spec that the status is about.'
+                  description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
                 phase:
-                  description: 'Ejecting, Held or Returning.'
+                  description: 'Phase of the reclaim: Ejecting, Held or Returning.'
                   enum:
                     - Ejecting
                     - Held
@@ -1093,11 +1099,11 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: 'What the slot reports.'
+        - description: 'Phase of the slot.'
           jsonPath: '.status.phase'
           name: Phase
           type: string
-        - description: 'What is known of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.'
+        - description: 'Observed state of the machine: On, OnNotReady, Silent, Off, NoNode or Unknown.'
           jsonPath: '.status.conditions[?(@.type=="Observed")].reason'
           name: Power
           type: string
@@ -1105,7 +1111,7 @@ spec:
           jsonPath: '.metadata.labels.infra\.homecluster\.dev/group'
           name: Group
           type: string
-        - description: 'The live claim that wants the machine.'
+        - description: 'The active claim for the machine.'
           jsonPath: '.status.claim'
           name: Claim
           type: string
@@ -1121,7 +1127,7 @@ spec:
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
-        - description: 'Why the machine cannot take work, if it cannot.'
+        - description: 'Why the node cannot accept pods, if it cannot.'
           jsonPath: '.status.conditions[?(@.type=="Usable")].message'
           name: Usable
           priority: 1
@@ -1131,7 +1137,7 @@ spec:
           name: Node
           priority: 1
           type: string
-        - description: 'The claim that ended last.'
+        - description: 'The most recently finished claim.'
           jsonPath: '.status.lastClaim.name'
           name: Last-Claim
           priority: 1
@@ -1144,7 +1150,7 @@ spec:
       name: v2alpha1
       schema:
         openAPIV3Schema:
-          description: 'A slot: the configuration of one machine. What the machine''s kubelet registers is the core `Node`.'
+          description: 'A slot: the configuration of one physical machine. Not the core `Node` that its kubelet registers.'
           properties:
             apiVersion:
               description: '`infra.homecluster.dev/v2alpha1`.'
@@ -1155,10 +1161,10 @@ spec:
             metadata:
               type: object
             spec:
-              description: 'The machine and how it is switched.'
+              description: 'The machine and how to power it on and off.'
               properties:
                 allowControlPlane:
-                  description: 'The machine may be switched off though it has a control-plane role or hosts the only manager.'
+                  description: 'Allow powering off the machine even if it has a control plane role or runs the only manager.'
                   type: boolean
                 capacity:
                   additionalProperties:
@@ -1169,7 +1175,7 @@ spec:
                       - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                         messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                         rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                  description: 'Resources of this machine, where they differ from the pool''s template.'
+                  description: 'Resources of this machine, if they differ from the pool''s template.'
                   maxProperties: 32
                   type: object
                   x-kubernetes-validations:
@@ -1177,17 +1183,17 @@ spec:
                       messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                       rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                 circuit:
-                  description: 'The electrical circuit of the machine, to have few machines draw their starting current at once.'
+                  description: 'Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current.'
                   properties:
                     maxBooting:
                       default: 1
-                      description: 'How many of its machines may boot at once. Where its slots say different numbers, the smallest counts.'
+                      description: 'Maximum number of machines on the circuit that boot at once. If slots differ, the smallest value applies.'
                       format: int64
                       maximum: 1000
                       minimum: 1
                       type: integer
                     name:
-                      description: 'Its name; slots of any pool that give the same one hang on it together.'
+                      description: 'Name of the circuit. Slots with the same name share it, even across pools.'
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -1199,7 +1205,7 @@ spec:
                     - name
                   type: object
                 killIfCommands:
-                  description: 'When a process of the machine''s owner matches one of these, the machine is given back at once (opt-in).'
+                  description: 'Process patterns (opt-in). The machine is reclaimed immediately when a process of its owner matches one.'
                   items:
                     maxLength: 256
                     minLength: 1
@@ -1208,7 +1214,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 kubernetesNodeName:
-                  description: 'Name that the machine''s kubelet registers with. It cannot change while a claim is live.'
+                  description: 'Node name that the machine''s kubelet registers. It cannot change while a claim is active.'
                   maxLength: 253
                   minLength: 1
                   type: string
@@ -1224,7 +1230,7 @@ spec:
                       - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                         rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                  description: 'Labels put on this machine''s node, besides the pool''s.'
+                  description: 'Labels added to this machine''s node, in addition to the pool''s.'
                   maxProperties: 64
                   type: object
                   x-kubernetes-validations:
@@ -1232,18 +1238,18 @@ spec:
                       messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                       rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                 nodeTaints:
-                  description: 'Taints put on this machine''s node, besides the pool''s.'
+                  description: 'Taints added to this machine''s node, in addition to the pool''s.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'The taint''s key, NAME or DOMAIN/NAME.'
+                        description: 'Taint key: NAME or DOMAIN/NAME.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -1252,7 +1258,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                       value:
-                        description: 'An optional value; it is not part of the taint''s identity.'
+                        description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -1270,16 +1276,16 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 paused:
-                  description: 'No new claims are offered for this slot; what runs goes on.'
+                  description: 'Stop offering this slot for new claims. Existing claims are not affected.'
                   type: boolean
                 power:
-                  description: 'What switches the machine, by a driver: nobody has to write a script.'
+                  description: 'Built-in power drivers that power the machine on and off without a script.'
                   properties:
                     ipmi:
-                      description: 'A BMC that speaks IPMI, for on and off.'
+                      description: 'Power on and off through a BMC with IPMI.'
                       properties:
                         address:
-                          description: 'Name or address of the BMC.'
+                          description: 'Host name or IP address of the BMC.'
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1288,24 +1294,24 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                         cipher:
-                          description: 'Cipher suite; by default 17, then 3.'
+                          description: 'Cipher suite. By default 17 is tried, then 3.'
                           format: int64
                           type: integer
                           x-kubernetes-validations:
                             - message: 'only the cipher suites 17 and 3 keep the password secret: leave it out, or name one'
                               rule: 'self in [3, 17]'
                         hardAfterSeconds:
-                          description: 'Cut the machine if it is still on so long after it took the request to go. Absent: it is never cut.'
+                          description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
                           format: int64
                           maximum: 3600
                           minimum: 10
                           type: integer
                         hardIfNoSoft:
-                          description: 'Cut it at once if the device does not know how to ask.'
+                          description: 'Force power off immediately if the device does not support graceful shutdown.'
                           type: boolean
                         port:
                           default: 623
-                          description: 'Its UDP port.'
+                          description: 'UDP port of the BMC.'
                           format: int64
                           maximum: 65535
                           minimum: 1
@@ -1324,10 +1330,10 @@ spec:
                         - secretName
                       type: object
                     proxmox:
-                      description: 'A virtual machine of Proxmox VE, for on and off.'
+                      description: 'Power a Proxmox VE virtual machine on and off.'
                       properties:
                         address:
-                          description: 'Where the device answers, like `https://10.0.0.21`.'
+                          description: 'URL of the device, for example `https://10.0.0.21`.'
                           maxLength: 512
                           minLength: 8
                           type: string
@@ -1338,7 +1344,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST or http://HOST'''
                               rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
                         caSecretName:
-                          description: 'Secret whose `ca.crt` signed the device''s certificate.'
+                          description: 'Secret with the CA of the device''s certificate in `ca.crt`.'
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1347,7 +1353,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                               rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                         certificateSha256:
-                          description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed itself.'
+                          description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
                           maxLength: 1024
                           type: string
                           x-kubernetes-validations:
@@ -1355,16 +1361,16 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64 hexadecimal digits without colons'''
                               rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
                         hardAfterSeconds:
-                          description: 'Cut the machine if it is still on so long after it took the request to go. Absent: it is never cut.'
+                          description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
                           format: int64
                           maximum: 3600
                           minimum: 10
                           type: integer
                         hardIfNoSoft:
-                          description: 'Cut it at once if the device does not know how to ask.'
+                          description: 'Force power off immediately if the device does not support graceful shutdown.'
                           type: boolean
                         insecureSkipVerify:
-                          description: '`true` takes any certificate: whoever is on the way can read the password.'
+                          description: 'Accept any certificate. An attacker on the network can then read the password.'
                           type: boolean
                           x-kubernetes-validations:
                             - message: 'false says nothing: name caSecretName or certificateSha256 instead'
@@ -1384,7 +1390,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                               rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                         vmid:
-                          description: 'Number of the virtual machine.'
+                          description: 'ID of the virtual machine.'
                           format: int64
                           maximum: 999999999
                           minimum: 100
@@ -1399,10 +1405,10 @@ spec:
                         - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                           rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                     redfish:
-                      description: 'A BMC that speaks Redfish, for on and off.'
+                      description: 'Power on and off through a BMC with Redfish.'
                       properties:
                         address:
-                          description: 'Where the device answers, like `https://10.0.0.21`.'
+                          description: 'URL of the device, for example `https://10.0.0.21`.'
                           maxLength: 512
                           minLength: 8
                           type: string
@@ -1413,7 +1419,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST or http://HOST'''
                               rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
                         caSecretName:
-                          description: 'Secret whose `ca.crt` signed the device''s certificate.'
+                          description: 'Secret with the CA of the device''s certificate in `ca.crt`.'
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1422,7 +1428,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                               rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                         certificateSha256:
-                          description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed itself.'
+                          description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
                           maxLength: 1024
                           type: string
                           x-kubernetes-validations:
@@ -1430,16 +1436,16 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64 hexadecimal digits without colons'''
                               rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
                         hardAfterSeconds:
-                          description: 'Cut the machine if it is still on so long after it took the request to go. Absent: it is never cut.'
+                          description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
                           format: int64
                           maximum: 3600
                           minimum: 10
                           type: integer
                         hardIfNoSoft:
-                          description: 'Cut it at once if the device does not know how to ask.'
+                          description: 'Force power off immediately if the device does not support graceful shutdown.'
                           type: boolean
                         insecureSkipVerify:
-                          description: '`true` takes any certificate: whoever is on the way can read the password.'
+                          description: 'Accept any certificate. An attacker on the network can then read the password.'
                           type: boolean
                           x-kubernetes-validations:
                             - message: 'false says nothing: name caSecretName or certificateSha256 instead'
@@ -1454,7 +1460,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                               rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                         system:
-                          description: 'Id of the system, where the BMC has several.'
+                          description: 'ID of the system, if the BMC manages several.'
                           maxLength: 256
                           minLength: 1
                           type: string
@@ -1466,10 +1472,10 @@ spec:
                         - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                           rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                     shutdown:
-                      description: 'What switches the machine off; instead of `shutdownPodSpec`.'
+                      description: 'How to power the machine off. Alternative to `shutdownPodSpec`.'
                       properties:
                         before:
-                          description: 'A step of one''s own that runs before the driver switches: unmount, tell Home Assistant.'
+                          description: 'Custom container that runs before the driver, for example to unmount a volume.'
                           properties:
                             args:
                               description: 'Arguments of the command.'
@@ -1480,7 +1486,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             command:
-                              description: 'The command, instead of the image''s entrypoint.'
+                              description: 'Command that replaces the image''s entrypoint.'
                               items:
                                 maxLength: 32768
                                 type: string
@@ -1488,7 +1494,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             env:
-                              description: 'Environment variables; secrets belong into `volumes`.'
+                              description: 'Environment variables. Use `volumes` for secrets.'
                               items:
                                 properties:
                                   name:
@@ -1497,7 +1503,7 @@ spec:
                                     minLength: 1
                                     type: string
                                   value:
-                                    description: 'Its value, as it is.'
+                                    description: 'Literal value of the variable.'
                                     maxLength: 32768
                                     type: string
                                 required:
@@ -1513,7 +1519,7 @@ spec:
                                 - name
                               x-kubernetes-list-type: map
                             image:
-                              description: 'The container''s image.'
+                              description: 'Container image.'
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -1526,7 +1532,7 @@ spec:
                               items:
                                 properties:
                                   configMapName:
-                                    description: 'The ConfigMap to mount, in the slot''s namespace.'
+                                    description: 'ConfigMap to mount, in the slot''s namespace.'
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1535,7 +1541,7 @@ spec:
                                         messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                                   mountPath:
-                                    description: 'Where its files appear, read-only.'
+                                    description: 'Path of the read-only mount.'
                                     maxLength: 512
                                     minLength: 2
                                     type: string
@@ -1553,7 +1559,7 @@ spec:
                                         messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, beginning and ending with a letter or digit'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                                   secretName:
-                                    description: 'The Secret to mount, in the slot''s namespace.'
+                                    description: 'Secret to mount, in the slot''s namespace.'
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1584,7 +1590,7 @@ spec:
                             - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                               rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                         ipmi:
-                          description: 'A BMC that speaks IPMI.'
+                          description: 'Use a BMC with IPMI.'
                           properties:
                             address:
                               maxLength: 253
@@ -1624,7 +1630,7 @@ spec:
                             - secretName
                           type: object
                         mqtt:
-                          description: 'A plug behind an MQTT broker, which cuts the machine.'
+                          description: 'Remove power with a smart plug through an MQTT broker.'
                           properties:
                             broker:
                               maxLength: 512
@@ -1706,7 +1712,7 @@ spec:
                               - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'
                                 messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                          description: 'Labels of the nodes that may run the Job: those that reach the device.'
+                          description: 'Labels of the nodes that may run the Job. Select nodes that can reach the device.'
                           maxProperties: 64
                           type: object
                           x-kubernetes-validations:
@@ -1714,7 +1720,7 @@ spec:
                               messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                               rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                         plug:
-                          description: 'A plug, which cuts the machine.'
+                          description: 'Remove power with a smart plug.'
                           properties:
                             address:
                               maxLength: 512
@@ -1787,7 +1793,7 @@ spec:
                             - message: 'homeassistant needs entity and secretName'
                               rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
                         proxmox:
-                          description: 'A virtual machine of Proxmox VE.'
+                          description: 'Use a Proxmox VE virtual machine.'
                           properties:
                             address:
                               maxLength: 512
@@ -1849,7 +1855,7 @@ spec:
                             - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                               rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         redfish:
-                          description: 'A BMC that speaks Redfish.'
+                          description: 'Use a BMC with Redfish.'
                           properties:
                             address:
                               maxLength: 512
@@ -1904,11 +1910,11 @@ spec:
                             - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                               rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         sequence:
-                          description: 'Steps in their order, like `ssh` and then `plug`. A step whose end holds already is skipped.'
+                          description: 'Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds.'
                           items:
                             properties:
                               ipmi:
-                                description: 'A BMC that speaks IPMI.'
+                                description: 'Use a BMC with IPMI.'
                                 properties:
                                   address:
                                     maxLength: 253
@@ -1948,7 +1954,7 @@ spec:
                                   - secretName
                                 type: object
                               mqtt:
-                                description: 'A plug behind an MQTT broker.'
+                                description: 'Use a smart plug through an MQTT broker.'
                                 properties:
                                   broker:
                                     maxLength: 512
@@ -2023,7 +2029,7 @@ spec:
                                   - message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                                     rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                               plug:
-                                description: 'A plug.'
+                                description: 'Use a smart plug.'
                                 properties:
                                   address:
                                     maxLength: 512
@@ -2096,7 +2102,7 @@ spec:
                                   - message: 'homeassistant needs entity and secretName'
                                     rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
                               proxmox:
-                                description: 'A virtual machine of Proxmox VE.'
+                                description: 'Use a Proxmox VE virtual machine.'
                                 properties:
                                   address:
                                     maxLength: 512
@@ -2158,7 +2164,7 @@ spec:
                                   - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                                     rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                               redfish:
-                                description: 'A BMC that speaks Redfish.'
+                                description: 'Use a BMC with Redfish.'
                                 properties:
                                   address:
                                     maxLength: 512
@@ -2213,7 +2219,7 @@ spec:
                                   - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                                     rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                               snmp:
-                                description: 'An outlet of a power distribution unit.'
+                                description: 'Use a PDU outlet over SNMP.'
                                 properties:
                                   address:
                                     maxLength: 253
@@ -2264,7 +2270,7 @@ spec:
                                   - message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                                     rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                               ssh:
-                                description: 'A command over SSH.'
+                                description: 'Run a command over SSH.'
                                 properties:
                                   command:
                                     maxLength: 4096
@@ -2313,7 +2319,7 @@ spec:
                                     message: 'otherHost needs a command: the default one would switch that host off'
                                     rule: '!has(self.otherHost) || !self.otherHost || (has(self.command) && self.command != '''')'
                               talos:
-                                description: 'The Machine API of Talos Linux.'
+                                description: 'Use the Talos Linux Machine API.'
                                 properties:
                                   endpoints:
                                     items:
@@ -2346,7 +2352,7 @@ spec:
                                   - secretName
                                 type: object
                               thenWaitSeconds:
-                                description: 'Pause before the next step.'
+                                description: 'Delay before the next step.'
                                 format: int64
                                 maximum: 120
                                 minimum: 0
@@ -2369,7 +2375,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         snmp:
-                          description: 'An outlet of a power distribution unit, which cuts the machine.'
+                          description: 'Remove power at a PDU outlet over SNMP.'
                           properties:
                             address:
                               maxLength: 253
@@ -2420,7 +2426,7 @@ spec:
                             - message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                         ssh:
-                          description: 'A command over SSH; by default the system is powered off.'
+                          description: 'Run a command over SSH. The default command powers off the system.'
                           properties:
                             command:
                               maxLength: 4096
@@ -2469,10 +2475,10 @@ spec:
                               message: 'otherHost needs a command: the default one would switch that host off'
                               rule: '!has(self.otherHost) || !self.otherHost || (has(self.command) && self.command != '''')'
                         talos:
-                          description: 'The Machine API of Talos Linux.'
+                          description: 'Use the Talos Linux Machine API.'
                           properties:
                             endpoints:
-                              description: 'Machines that pass the call on, like control planes; by default the node itself.'
+                              description: 'Talos endpoints that proxy the call, such as control plane nodes. Defaults to the node itself.'
                               items:
                                 maxLength: 253
                                 minLength: 1
@@ -2485,7 +2491,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             node:
-                              description: 'Name or address of the machine.'
+                              description: 'Host name or IP address of the machine.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2494,7 +2500,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             secretName:
-                              description: 'Secret with `ca.crt`, `tls.crt` and `tls.key` of a talosconfig with the role os:operator.'
+                              description: 'Secret with `ca.crt`, `tls.crt` and `tls.key` from a talosconfig with the os:operator role.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2508,24 +2514,24 @@ spec:
                           type: object
                         timeoutSeconds:
                           default: 300
-                          description: 'How long switching may take. What exceeds 300 is added to the claim''s deadline.'
+                          description: 'Timeout of the power operation. Any time above 300 is added to the claim''s deadline.'
                           format: int64
                           maximum: 3600
                           minimum: 30
                           type: integer
                         tolerations:
-                          description: 'Tolerations, besides those for control-plane nodes that every lifecycle pod has.'
+                          description: 'Tolerations, in addition to the default ones for control plane nodes.'
                           items:
                             properties:
                               effect:
-                                description: 'The taint''s effect; none for all.'
+                                description: 'Taint effect. Omit it to match all effects.'
                                 enum:
                                   - NoSchedule
                                   - PreferNoSchedule
                                   - NoExecute
                                 type: string
                               key:
-                                description: 'The taint''s key; none with operator Exists tolerates everything.'
+                                description: 'Taint key. Omit it with operator Exists to tolerate all taints.'
                                 maxLength: 316
                                 minLength: 1
                                 type: string
@@ -2534,7 +2540,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                     rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                               operator:
-                                description: 'Exists, or Equal to compare `value` as well.'
+                                description: 'Exists, or Equal to also compare `value`.'
                                 enum:
                                   - Exists
                                   - Equal
@@ -2544,7 +2550,7 @@ spec:
                                 format: int64
                                 type: integer
                               value:
-                                description: 'The taint''s value.'
+                                description: 'Taint value.'
                                 maxLength: 63
                                 type: string
                                 x-kubernetes-validations:
@@ -2583,16 +2589,19 @@ spec:
                           message: 'snmp alone cuts the machine while it runs: put it last in a sequence after ssh, or say cutRunning: true'
                           rule: '!has(self.snmp) || (has(self.snmp.cutRunning) && self.snmp.cutRunning)'
                     sleep:
-                      description: 'Switching off means suspend. `restart`: it restarts its kubelet on waking; `keepNode`: its Node stays.'
+                      description: |-
+                        Set if the shutdown suspends the machine.
+
+                        `restart`: it restarts its kubelet on resume. `keepNode`: keep its Node.
                       enum:
                         - restart
                         - keepNode
                       type: string
                     startup:
-                      description: 'What switches the machine on; instead of `startupPodSpec`.'
+                      description: 'How to power the machine on. Alternative to `startupPodSpec`.'
                       properties:
                         after:
-                          description: 'A step of one''s own that runs when the machine was switched on: tell Home Assistant.'
+                          description: 'Custom container that runs after power-on, for example to notify Home Assistant.'
                           properties:
                             args:
                               description: 'Arguments of the command.'
@@ -2603,7 +2612,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             command:
-                              description: 'The command, instead of the image''s entrypoint.'
+                              description: 'Command that replaces the image''s entrypoint.'
                               items:
                                 maxLength: 32768
                                 type: string
@@ -2611,7 +2620,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                             env:
-                              description: 'Environment variables; secrets belong into `volumes`.'
+                              description: 'Environment variables. Use `volumes` for secrets.'
                               items:
                                 properties:
                                   name:
@@ -2620,7 +2629,7 @@ spec:
                                     minLength: 1
                                     type: string
                                   value:
-                                    description: 'Its value, as it is.'
+                                    description: 'Literal value of the variable.'
                                     maxLength: 32768
                                     type: string
                                 required:
@@ -2636,7 +2645,7 @@ spec:
                                 - name
                               x-kubernetes-list-type: map
                             image:
-                              description: 'The container''s image.'
+                              description: 'Container image.'
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -2649,7 +2658,7 @@ spec:
                               items:
                                 properties:
                                   configMapName:
-                                    description: 'The ConfigMap to mount, in the slot''s namespace.'
+                                    description: 'ConfigMap to mount, in the slot''s namespace.'
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2658,7 +2667,7 @@ spec:
                                         messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                                   mountPath:
-                                    description: 'Where its files appear, read-only.'
+                                    description: 'Path of the read-only mount.'
                                     maxLength: 512
                                     minLength: 2
                                     type: string
@@ -2676,7 +2685,7 @@ spec:
                                         messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, beginning and ending with a letter or digit'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                                   secretName:
-                                    description: 'The Secret to mount, in the slot''s namespace.'
+                                    description: 'Secret to mount, in the slot''s namespace.'
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2707,7 +2716,7 @@ spec:
                             - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                               rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                         ipmi:
-                          description: 'A BMC that speaks IPMI.'
+                          description: 'Use a BMC with IPMI.'
                           properties:
                             address:
                               maxLength: 253
@@ -2747,10 +2756,10 @@ spec:
                             - secretName
                           type: object
                         mqtt:
-                          description: 'A plug behind an MQTT broker.'
+                          description: 'Use a smart plug through an MQTT broker.'
                           properties:
                             broker:
-                              description: 'Where the broker is, like `mqtts://10.0.0.5:8883`.'
+                              description: 'URL of the broker, for example `mqtts://10.0.0.5:8883`.'
                               maxLength: 512
                               minLength: 8
                               type: string
@@ -2761,7 +2770,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a broker: write it as mqtts://HOST or mqtt://HOST'''
                                   rule: 'self.matches(''^mqtts?://[^/ ]+$'')'
                             caSecretName:
-                              description: 'Secret whose `ca.crt` signed the broker''s certificate; by default the system''s authorities.'
+                              description: 'Secret with the CA of the broker''s certificate in `ca.crt`. Defaults to the system CAs.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2770,43 +2779,43 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                             commandTopic:
-                              description: 'Where the command is published, like `zigbee2mqtt/rack-1/set`.'
+                              description: 'Topic for commands, for example `zigbee2mqtt/rack-1/set`.'
                               maxLength: 512
                               minLength: 1
                               type: string
                             cutRunning:
-                              description: 'Cut whatever the machine draws. Files that are being written may be lost.'
+                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
                               type: boolean
                             idleBelowWatts:
-                              description: 'Cut only when the machine draws less than this in every reading of 30 seconds. Needed for switching off.'
+                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
                             offPayload:
                               default: 'OFF'
-                              description: 'What switches off.'
+                              description: 'Payload that powers off.'
                               maxLength: 512
                               minLength: 1
                               type: string
                             onPayload:
                               default: 'ON'
-                              description: 'What switches on.'
+                              description: 'Payload that powers on.'
                               maxLength: 512
                               minLength: 1
                               type: string
                             powerField:
                               default: power
-                              description: 'Field of the state''s JSON with the watts, dots between levels.'
+                              description: 'Dotted path to the power in watts in the state JSON.'
                               maxLength: 256
                               type: string
                             queryPayload:
                               default: '{"state": "", "power": ""}'
-                              description: 'What asks it; the default is for Zigbee2MQTT.'
+                              description: 'Payload of a state query. The default works for Zigbee2MQTT.'
                               maxLength: 512
                               type: string
                             queryTopic:
-                              description: 'Where the plug is asked for its state, like `zigbee2mqtt/rack-1/get`; by default nobody asks.'
+                              description: 'Topic for state queries, for example `zigbee2mqtt/rack-1/get`. By default no query is sent.'
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -2821,11 +2830,11 @@ spec:
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                             stateField:
                               default: state
-                              description: 'Field of the state''s JSON that says on or off, dots between levels; "" if the text alone says it.'
+                              description: 'Dotted path to the on/off value in the state JSON. Use "" if the payload is plain text.'
                               maxLength: 256
                               type: string
                             stateTopic:
-                              description: 'Where the plug tells its state, like `zigbee2mqtt/rack-1`.'
+                              description: 'Topic on which the plug reports its state, for example `zigbee2mqtt/rack-1`.'
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -2845,7 +2854,7 @@ spec:
                               - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'
                                 messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                          description: 'Labels of the nodes that may run the Job: those that reach the device.'
+                          description: 'Labels of the nodes that may run the Job. Select nodes that can reach the device.'
                           maxProperties: 64
                           type: object
                           x-kubernetes-validations:
@@ -2853,10 +2862,10 @@ spec:
                               messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                               rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                         plug:
-                          description: 'A plug, for a machine that starts when its power comes back.'
+                          description: 'Use a smart plug. The machine must boot when power is restored.'
                           properties:
                             address:
-                              description: 'Where the device answers, like `https://10.0.0.21`.'
+                              description: 'URL of the device, for example `https://10.0.0.21`.'
                               maxLength: 512
                               minLength: 8
                               type: string
@@ -2867,7 +2876,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not an address: write it as https://HOST or http://HOST'''
                                   rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
                             caSecretName:
-                              description: 'Secret whose `ca.crt` signed the device''s certificate.'
+                              description: 'Secret with the CA of the device''s certificate in `ca.crt`.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2876,7 +2885,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                             certificateSha256:
-                              description: 'SHA-256 fingerprint of the device''s own certificate: for one that signed itself.'
+                              description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
                               maxLength: 1024
                               type: string
                               x-kubernetes-validations:
@@ -2884,44 +2893,44 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: write its 64 hexadecimal digits without colons'''
                                   rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
                             cutRunning:
-                              description: 'Cut whatever the machine draws. Files that are being written may be lost.'
+                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
                               type: boolean
                             energyEntity:
-                              description: 'Its sensor of the meter''s total, like `sensor.rack_1_energy`.'
+                              description: 'Home Assistant total energy sensor, for example `sensor.rack_1_energy`.'
                               maxLength: 255
                               minLength: 1
                               type: string
                             entity:
-                              description: 'The switch in Home Assistant, like `switch.rack_1`; elsewhere the number of the relay, by default the first.'
+                              description: 'Home Assistant switch, for example `switch.rack_1`. For other kinds, the relay number (default: the first).'
                               maxLength: 255
                               minLength: 1
                               type: string
                             idleBelowWatts:
-                              description: 'Cut only when the machine draws less than this in every reading of 30 seconds. Needed for switching off.'
+                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
                             insecureSkipVerify:
-                              description: '`true` takes any certificate: whoever is on the way can read the password.'
+                              description: 'Accept any certificate. An attacker on the network can then read the password.'
                               type: boolean
                               x-kubernetes-validations:
                                 - message: 'false says nothing: name caSecretName or certificateSha256 instead'
                                   rule: self
                             kind:
-                              description: 'What answers at the address.'
+                              description: 'API of the device.'
                               enum:
                                 - shelly
                                 - tasmota
                                 - homeassistant
                               type: string
                             powerEntity:
-                              description: 'Home Assistant''s sensor of the watts, like `sensor.rack_1_power`.'
+                              description: 'Home Assistant power sensor, for example `sensor.rack_1_power`.'
                               maxLength: 255
                               minLength: 1
                               type: string
                             secretName:
-                              description: 'Secret with `password`, and `username` if that is not admin; for Home Assistant with `token`.'
+                              description: 'Secret with `password` and an optional `username` (default: admin). For Home Assistant, with `token`.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2941,7 +2950,7 @@ spec:
                             - message: 'homeassistant needs entity and secretName'
                               rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
                         proxmox:
-                          description: 'A virtual machine of Proxmox VE.'
+                          description: 'Use a Proxmox VE virtual machine.'
                           properties:
                             address:
                               maxLength: 512
@@ -3003,7 +3012,7 @@ spec:
                             - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                               rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         redfish:
-                          description: 'A BMC that speaks Redfish.'
+                          description: 'Use a BMC with Redfish.'
                           properties:
                             address:
                               maxLength: 512
@@ -3058,10 +3067,10 @@ spec:
                             - message: 'https needs exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; plain http has no certificate, and takes none'
                               rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         snmp:
-                          description: 'An outlet of a power distribution unit.'
+                          description: 'Use a PDU outlet over SNMP.'
                           properties:
                             address:
-                              description: 'Name or address of the unit.'
+                              description: 'Host name or IP address of the PDU.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3070,30 +3079,30 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             cutRunning:
-                              description: 'Cut whatever the machine draws. Files that are being written may be lost.'
+                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
                               type: boolean
                             idleBelowWatts:
-                              description: 'Cut only when the machine draws less than this in every reading of 30 seconds. Needed for switching off.'
+                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
                             outlet:
-                              description: 'Number of the outlet.'
+                              description: 'Outlet number.'
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
                             port:
                               default: 161
-                              description: 'Its UDP port.'
+                              description: 'UDP port of the PDU.'
                               format: int64
                               maximum: 65535
                               minimum: 1
                               type: integer
                             profile:
                               default: apc
-                              description: 'Its make.'
+                              description: 'Vendor of the PDU.'
                               enum:
                                 - apc
                                 - cyberpower
@@ -3101,7 +3110,7 @@ spec:
                                 - raritan
                               type: string
                             secretName:
-                              description: 'Secret with `community` (version 2c), or with `username`, `authPassword` and `privPassword` (version 3).'
+                              description: 'Secret with `community` (SNMP v2c), or with `username`, `authPassword` and `privPassword` (SNMP v3).'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3118,14 +3127,14 @@ spec:
                             - message: 'idleBelowWatts and cutRunning contradict each other: leave one out'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                         ssh:
-                          description: 'A command on a host that switches the machine, like a hypervisor. Needs `otherHost: true`.'
+                          description: 'Run a command on a host that controls the machine, such as a hypervisor. Requires `otherHost: true`.'
                           properties:
                             command:
-                              description: 'What is run; by default the system is powered off.'
+                              description: 'Command to run. Defaults to powering off the system.'
                               maxLength: 4096
                               type: string
                             host:
-                              description: 'Name or address of the machine.'
+                              description: 'Host name or IP address.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3134,7 +3143,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hostKey:
-                              description: 'The host''s public key: nothing is said to another one.'
+                              description: 'Public key of the host. The connection is rejected if the key differs.'
                               maxLength: 2048
                               minLength: 16
                               type: string
@@ -3143,17 +3152,17 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a public key: copy the line that `homelab-autoscaler power hostkey HOST` prints'''
                                   rule: 'self.matches(''^[a-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$'')'
                             otherHost:
-                              description: 'The host is not the machine but one that switches it, like a hypervisor: the command''s success is the proof.'
+                              description: 'The host controls the machine, as a hypervisor does. A successful command then confirms the operation.'
                               type: boolean
                             port:
                               default: 22
-                              description: 'Port of its SSH server.'
+                              description: 'SSH port.'
                               format: int64
                               maximum: 65535
                               minimum: 1
                               type: integer
                             secretName:
-                              description: 'Secret with the private key in `ssh-privatekey`, and its `passphrase` if it has one.'
+                              description: 'Secret with the private key in `ssh-privatekey` and an optional `passphrase`.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3163,7 +3172,7 @@ spec:
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                             user:
                               default: root
-                              description: 'Who logs in.'
+                              description: 'User to log in as.'
                               maxLength: 64
                               minLength: 1
                               type: string
@@ -3178,24 +3187,24 @@ spec:
                               rule: '!has(self.otherHost) || !self.otherHost || (has(self.command) && self.command != '''')'
                         timeoutSeconds:
                           default: 300
-                          description: 'How long switching may take. What exceeds 300 is added to the claim''s deadline.'
+                          description: 'Timeout of the power operation. Any time above 300 is added to the claim''s deadline.'
                           format: int64
                           maximum: 3600
                           minimum: 30
                           type: integer
                         tolerations:
-                          description: 'Tolerations, besides those for control-plane nodes that every lifecycle pod has.'
+                          description: 'Tolerations, in addition to the default ones for control plane nodes.'
                           items:
                             properties:
                               effect:
-                                description: 'The taint''s effect; none for all.'
+                                description: 'Taint effect. Omit it to match all effects.'
                                 enum:
                                   - NoSchedule
                                   - PreferNoSchedule
                                   - NoExecute
                                 type: string
                               key:
-                                description: 'The taint''s key; none with operator Exists tolerates everything.'
+                                description: 'Taint key. Omit it with operator Exists to tolerate all taints.'
                                 maxLength: 316
                                 minLength: 1
                                 type: string
@@ -3204,7 +3213,7 @@ spec:
                                     messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                     rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                               operator:
-                                description: 'Exists, or Equal to compare `value` as well.'
+                                description: 'Exists, or Equal to also compare `value`.'
                                 enum:
                                   - Exists
                                   - Equal
@@ -3214,7 +3223,7 @@ spec:
                                 format: int64
                                 type: integer
                               value:
-                                description: 'The taint''s value.'
+                                description: 'Taint value.'
                                 maxLength: 63
                                 type: string
                                 x-kubernetes-validations:
@@ -3237,10 +3246,10 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         wakeOnLan:
-                          description: 'A magic packet to its network card. Needs the component `wake-on-lan`.'
+                          description: 'Send a Wake-on-LAN packet. Requires the `wake-on-lan` component.'
                           properties:
                             broadcast:
-                              description: 'Broadcast address to send to; by default that of the machine''s own subnet.'
+                              description: 'Broadcast address to send to. Defaults to that of the machine''s subnet.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3249,13 +3258,13 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             interface:
-                              description: 'Name of the interface to send from; by default every one that leads to the machine''s network.'
+                              description: 'Interface to send from. Defaults to every interface that leads to the machine''s network.'
                               maxLength: 15
                               minLength: 1
                               type: string
                             lan:
                               default: 'true'
-                              description: 'Value of the label `infra.homecluster.dev/wake` on nodes that are on the machine''s network.'
+                              description: 'Value of the label `infra.homecluster.dev/wake` on the nodes in the machine''s network.'
                               maxLength: 63
                               minLength: 1
                               type: string
@@ -3264,7 +3273,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit'''
                                   rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
                             mac:
-                              description: 'Hardware address of the machine''s network card.'
+                              description: 'MAC address of the machine''s network card.'
                               maxLength: 17
                               minLength: 17
                               type: string
@@ -3274,13 +3283,13 @@ spec:
                                   rule: 'self.matches(''^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$'')'
                             port:
                               default: 9
-                              description: 'UDP port that the packet names.'
+                              description: 'UDP destination port of the packet.'
                               format: int64
                               maximum: 65535
                               minimum: 1
                               type: integer
                             secureOnSecretName:
-                              description: 'Secret whose `secureOn` is the card''s password, six pairs like a hardware address.'
+                              description: 'Secret with the SecureOn password in `secureOn`, formatted like a MAC address.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3302,7 +3311,7 @@ spec:
                           message: 'wakeOnLan runs in the network of a node, where nothing of one''s own may run: leave after out'
                           rule: '!has(self.wakeOnLan) || !has(self.after)'
                     timeoutSeconds:
-                      description: 'How long switching may take, where one driver does both; by default 300.'
+                      description: 'Timeout of a power operation if one driver handles both directions. Defaults to 300.'
                       format: int64
                       maximum: 3600
                       minimum: 30
@@ -3320,11 +3329,11 @@ spec:
                       message: 'a machine that sleeps would lose what it has in memory: leave sleep out, or plugs and hardAfterSeconds'
                       rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)))))))'
                 pricing:
-                  description: 'What the machine costs.'
+                  description: 'Cost of the machine.'
                   properties:
                     hourlyRate:
                       default: '0'
-                      description: 'What an hour of the machine costs; the cheapest free machine is switched on first.'
+                      description: 'Hourly cost of the machine. The cheapest free machine is powered on first.'
                       maxLength: 16
                       minLength: 1
                       type: string
@@ -3334,7 +3343,7 @@ spec:
                           rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
                     podRate:
                       default: '0'
-                      description: 'What an hour of a pod on it costs.'
+                      description: 'Hourly cost of a pod on the machine.'
                       maxLength: 16
                       minLength: 1
                       type: string
@@ -3344,7 +3353,7 @@ spec:
                           rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
                   type: object
                 reclaimPodSpec:
-                  description: 'What makes the machine leave the cluster and keep running, when its owner takes it back.'
+                  description: 'Custom pod that makes a reclaimed machine leave the cluster without powering it off.'
                   properties:
                     args:
                       description: 'Arguments of the command.'
@@ -3355,7 +3364,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     command:
-                      description: 'The command, instead of the image''s entrypoint.'
+                      description: 'Command that replaces the image''s entrypoint.'
                       items:
                         maxLength: 32768
                         type: string
@@ -3363,7 +3372,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     env:
-                      description: 'Environment variables; secrets belong into `volumes`.'
+                      description: 'Environment variables. Use `volumes` for secrets.'
                       items:
                         properties:
                           name:
@@ -3372,7 +3381,7 @@ spec:
                             minLength: 1
                             type: string
                           value:
-                            description: 'Its value, as it is.'
+                            description: 'Literal value of the variable.'
                             maxLength: 32768
                             type: string
                         required:
@@ -3388,7 +3397,7 @@ spec:
                         - name
                       x-kubernetes-list-type: map
                     image:
-                      description: 'The container''s image.'
+                      description: 'Container image.'
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -3412,7 +3421,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
+                      description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
                         limits:
                           additionalProperties:
@@ -3423,7 +3432,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container may use at most.'
+                          description: 'Resource limits.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -3448,7 +3457,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container is promised. Devices and huge pages need an equal limit.'
+                          description: 'Resource requests. Devices and huge pages need an equal limit.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -3479,8 +3488,10 @@ spec:
                           rule: '((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).all(key, !key.startsWith(''hugepages-'')) || ((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).exists(key, key in [''cpu'', ''memory''])'
                     serviceAccount:
                       description: |-
-                        Service account of the pod; by default one without rights and without a token. The token of another one is
-                        mounted if the manager is started with `--allowed-service-account` for it, for the time that the script has.
+                        ServiceAccount of the pod.
+
+                        The default one has no permissions and no token. Another one gets a token for the duration of the script if the
+                        manager runs with `--allowed-service-account` for it.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -3490,24 +3501,24 @@ spec:
                           rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timeoutSeconds:
                       default: 300
-                      description: 'How long the command may take. What exceeds 300 is added to the claim''s deadline.'
+                      description: 'Timeout of the command. Any time above 300 is added to the claim''s deadline.'
                       format: int64
                       maximum: 86400
                       minimum: 1
                       type: integer
                     tolerations:
-                      description: 'Tolerations, besides those for control-plane nodes that every lifecycle pod has.'
+                      description: 'Tolerations, in addition to the default ones for control plane nodes.'
                       items:
                         properties:
                           effect:
-                            description: 'The taint''s effect; none for all.'
+                            description: 'Taint effect. Omit it to match all effects.'
                             enum:
                               - NoSchedule
                               - PreferNoSchedule
                               - NoExecute
                             type: string
                           key:
-                            description: 'The taint''s key; none with operator Exists tolerates everything.'
+                            description: 'Taint key. Omit it with operator Exists to tolerate all taints.'
                             maxLength: 316
                             minLength: 1
                             type: string
@@ -3516,7 +3527,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                 rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                           operator:
-                            description: 'Exists, or Equal to compare `value` as well.'
+                            description: 'Exists, or Equal to also compare `value`.'
                             enum:
                               - Exists
                               - Equal
@@ -3526,7 +3537,7 @@ spec:
                             format: int64
                             type: integer
                           value:
-                            description: 'The taint''s value.'
+                            description: 'Taint value.'
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
@@ -3550,7 +3561,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'How long the finished Job is kept; at least 600, so that it outlives a restart of the manager.'
+                      description: 'Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.'
                       format: int64
                       maximum: 604800
                       minimum: 600
@@ -3560,7 +3571,7 @@ spec:
                       items:
                         properties:
                           configMapName:
-                            description: 'The ConfigMap to mount, in the slot''s namespace.'
+                            description: 'ConfigMap to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3569,7 +3580,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                           mountPath:
-                            description: 'Where its files appear, read-only.'
+                            description: 'Path of the read-only mount.'
                             maxLength: 512
                             minLength: 2
                             type: string
@@ -3587,7 +3598,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                           secretName:
-                            description: 'The Secret to mount, in the slot''s namespace.'
+                            description: 'Secret to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3618,7 +3629,7 @@ spec:
                     - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                       rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                 shutdownPodSpec:
-                  description: 'What switches the machine off, by a script of one''s own.'
+                  description: 'Custom pod that powers the machine off.'
                   properties:
                     args:
                       description: 'Arguments of the command.'
@@ -3629,7 +3640,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     command:
-                      description: 'The command, instead of the image''s entrypoint.'
+                      description: 'Command that replaces the image''s entrypoint.'
                       items:
                         maxLength: 32768
                         type: string
@@ -3637,7 +3648,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     env:
-                      description: 'Environment variables; secrets belong into `volumes`.'
+                      description: 'Environment variables. Use `volumes` for secrets.'
                       items:
                         properties:
                           name:
@@ -3646,7 +3657,7 @@ spec:
                             minLength: 1
                             type: string
                           value:
-                            description: 'Its value, as it is.'
+                            description: 'Literal value of the variable.'
                             maxLength: 32768
                             type: string
                         required:
@@ -3662,7 +3673,7 @@ spec:
                         - name
                       x-kubernetes-list-type: map
                     image:
-                      description: 'The container''s image.'
+                      description: 'Container image.'
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -3686,7 +3697,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
+                      description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
                         limits:
                           additionalProperties:
@@ -3697,7 +3708,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container may use at most.'
+                          description: 'Resource limits.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -3722,7 +3733,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container is promised. Devices and huge pages need an equal limit.'
+                          description: 'Resource requests. Devices and huge pages need an equal limit.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -3753,8 +3764,10 @@ spec:
                           rule: '((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).all(key, !key.startsWith(''hugepages-'')) || ((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).exists(key, key in [''cpu'', ''memory''])'
                     serviceAccount:
                       description: |-
-                        Service account of the pod; by default one without rights and without a token. The token of another one is
-                        mounted if the manager is started with `--allowed-service-account` for it, for the time that the script has.
+                        ServiceAccount of the pod.
+
+                        The default one has no permissions and no token. Another one gets a token for the duration of the script if the
+                        manager runs with `--allowed-service-account` for it.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -3764,24 +3777,24 @@ spec:
                           rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timeoutSeconds:
                       default: 300
-                      description: 'How long the command may take. What exceeds 300 is added to the claim''s deadline.'
+                      description: 'Timeout of the command. Any time above 300 is added to the claim''s deadline.'
                       format: int64
                       maximum: 86400
                       minimum: 1
                       type: integer
                     tolerations:
-                      description: 'Tolerations, besides those for control-plane nodes that every lifecycle pod has.'
+                      description: 'Tolerations, in addition to the default ones for control plane nodes.'
                       items:
                         properties:
                           effect:
-                            description: 'The taint''s effect; none for all.'
+                            description: 'Taint effect. Omit it to match all effects.'
                             enum:
                               - NoSchedule
                               - PreferNoSchedule
                               - NoExecute
                             type: string
                           key:
-                            description: 'The taint''s key; none with operator Exists tolerates everything.'
+                            description: 'Taint key. Omit it with operator Exists to tolerate all taints.'
                             maxLength: 316
                             minLength: 1
                             type: string
@@ -3790,7 +3803,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                 rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                           operator:
-                            description: 'Exists, or Equal to compare `value` as well.'
+                            description: 'Exists, or Equal to also compare `value`.'
                             enum:
                               - Exists
                               - Equal
@@ -3800,7 +3813,7 @@ spec:
                             format: int64
                             type: integer
                           value:
-                            description: 'The taint''s value.'
+                            description: 'Taint value.'
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
@@ -3824,7 +3837,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'How long the finished Job is kept; at least 600, so that it outlives a restart of the manager.'
+                      description: 'Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.'
                       format: int64
                       maximum: 604800
                       minimum: 600
@@ -3834,7 +3847,7 @@ spec:
                       items:
                         properties:
                           configMapName:
-                            description: 'The ConfigMap to mount, in the slot''s namespace.'
+                            description: 'ConfigMap to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3843,7 +3856,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                           mountPath:
-                            description: 'Where its files appear, read-only.'
+                            description: 'Path of the read-only mount.'
                             maxLength: 512
                             minLength: 2
                             type: string
@@ -3861,7 +3874,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                           secretName:
-                            description: 'The Secret to mount, in the slot''s namespace.'
+                            description: 'Secret to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -3892,7 +3905,7 @@ spec:
                     - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                       rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                 startupPodSpec:
-                  description: 'What switches the machine on, by a script of one''s own.'
+                  description: 'Custom pod that powers the machine on.'
                   properties:
                     args:
                       description: 'Arguments of the command.'
@@ -3903,7 +3916,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     command:
-                      description: 'The command, instead of the image''s entrypoint.'
+                      description: 'Command that replaces the image''s entrypoint.'
                       items:
                         maxLength: 32768
                         type: string
@@ -3911,7 +3924,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     env:
-                      description: 'Environment variables; secrets belong into `volumes`.'
+                      description: 'Environment variables. Use `volumes` for secrets.'
                       items:
                         properties:
                           name:
@@ -3920,7 +3933,7 @@ spec:
                             minLength: 1
                             type: string
                           value:
-                            description: 'Its value, as it is.'
+                            description: 'Literal value of the variable.'
                             maxLength: 32768
                             type: string
                         required:
@@ -3936,7 +3949,7 @@ spec:
                         - name
                       x-kubernetes-list-type: map
                     image:
-                      description: 'The container''s image.'
+                      description: 'Container image.'
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -3960,7 +3973,7 @@ spec:
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a key: write NAME or DOMAIN/NAME, like example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                     resources:
-                      description: 'Requests and limits of the container. Without any: 10m of CPU, and 256Mi of memory as request and limit.'
+                      description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
                         limits:
                           additionalProperties:
@@ -3971,7 +3984,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container may use at most.'
+                          description: 'Resource limits.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -3996,7 +4009,7 @@ spec:
                               - message: 'not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'
                                 messageExpression: '''"'' + self + ''" is not a quantity: write a number with at most one suffix and no space, like "16", "500m" or "32Gi"'''
                                 rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                          description: 'What the container is promised. Devices and huge pages need an equal limit.'
+                          description: 'Resource requests. Devices and huge pages need an equal limit.'
                           maxProperties: 32
                           type: object
                           x-kubernetes-validations:
@@ -4027,8 +4040,10 @@ spec:
                           rule: '((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).all(key, !key.startsWith(''hugepages-'')) || ((has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])).exists(key, key in [''cpu'', ''memory''])'
                     serviceAccount:
                       description: |-
-                        Service account of the pod; by default one without rights and without a token. The token of another one is
-                        mounted if the manager is started with `--allowed-service-account` for it, for the time that the script has.
+                        ServiceAccount of the pod.
+
+                        The default one has no permissions and no token. Another one gets a token for the duration of the script if the
+                        manager runs with `--allowed-service-account` for it.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -4038,24 +4053,24 @@ spec:
                           rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timeoutSeconds:
                       default: 300
-                      description: 'How long the command may take. What exceeds 300 is added to the claim''s deadline.'
+                      description: 'Timeout of the command. Any time above 300 is added to the claim''s deadline.'
                       format: int64
                       maximum: 86400
                       minimum: 1
                       type: integer
                     tolerations:
-                      description: 'Tolerations, besides those for control-plane nodes that every lifecycle pod has.'
+                      description: 'Tolerations, in addition to the default ones for control plane nodes.'
                       items:
                         properties:
                           effect:
-                            description: 'The taint''s effect; none for all.'
+                            description: 'Taint effect. Omit it to match all effects.'
                             enum:
                               - NoSchedule
                               - PreferNoSchedule
                               - NoExecute
                             type: string
                           key:
-                            description: 'The taint''s key; none with operator Exists tolerates everything.'
+                            description: 'Taint key. Omit it with operator Exists to tolerate all taints.'
                             maxLength: 316
                             minLength: 1
                             type: string
@@ -4064,7 +4079,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                                 rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                           operator:
-                            description: 'Exists, or Equal to compare `value` as well.'
+                            description: 'Exists, or Equal to also compare `value`.'
                             enum:
                               - Exists
                               - Equal
@@ -4074,7 +4089,7 @@ spec:
                             format: int64
                             type: integer
                           value:
-                            description: 'The taint''s value.'
+                            description: 'Taint value.'
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
@@ -4098,7 +4113,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'How long the finished Job is kept; at least 600, so that it outlives a restart of the manager.'
+                      description: 'Seconds to keep the finished Job. At least 600, so that it outlasts a manager restart.'
                       format: int64
                       maximum: 604800
                       minimum: 600
@@ -4108,7 +4123,7 @@ spec:
                       items:
                         properties:
                           configMapName:
-                            description: 'The ConfigMap to mount, in the slot''s namespace.'
+                            description: 'ConfigMap to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -4117,7 +4132,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                           mountPath:
-                            description: 'Where its files appear, read-only.'
+                            description: 'Path of the read-only mount.'
                             maxLength: 512
                             minLength: 2
                             type: string
@@ -4135,7 +4150,7 @@ spec:
                                 messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, beginning and ending with a letter or digit'''
                                 rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
                           secretName:
-                            description: 'The Secret to mount, in the slot''s namespace.'
+                            description: 'Secret to mount, in the slot''s namespace.'
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -4166,18 +4181,18 @@ spec:
                     - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                       rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                 taintsToRemove:
-                  description: 'Taints taken off the node when it is ready.'
+                  description: 'Taints removed from the node when it is ready.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'The taint''s key, NAME or DOMAIN/NAME.'
+                        description: 'Taint key: NAME or DOMAIN/NAME.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -4186,7 +4201,7 @@ spec:
                             messageExpression: '''"'' + self + ''" is not a valid key: write NAME or DOMAIN/NAME, like example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
                       value:
-                        description: 'An optional value; it is not part of the taint''s identity.'
+                        description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -4204,10 +4219,10 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 watts:
-                  description: 'What the machine draws, for the energy report.'
+                  description: 'Estimated power consumption, for the energy report.'
                   properties:
                     idle:
-                      description: 'Watts while nothing runs.'
+                      description: 'Watts when idle.'
                       format: int64
                       maximum: 100000
                       minimum: 0
@@ -4219,7 +4234,7 @@ spec:
                       minimum: 0
                       type: integer
                     standby:
-                      description: 'Watts while it is off.'
+                      description: 'Watts when powered off.'
                       format: int64
                       maximum: 100000
                       minimum: 0
@@ -4239,22 +4254,22 @@ spec:
                   message: 'exactly one thing switches the machine off: a driver in power, or shutdownPodSpec'
                   rule: 'has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.proxmox)))'
             status:
-              description: 'Reports. No code reads them to choose an operation; the few readers of lastClaim are listed in a test.'
+              description: 'Observed state of a slot. It is never used to choose an operation. A test lists the readers of `lastClaim`.'
               properties:
                 activationsLast24H:
-                  description: 'How often it was booted in the last 24 hours: the length of `recentActivations`.'
+                  description: 'Number of boots in the last 24 hours, which is the length of `recentActivations`.'
                   format: int64
                   type: integer
                 activationsTotal:
-                  description: 'How often the machine was booted since the slot exists.'
+                  description: 'Number of boots since the slot was created.'
                   format: int64
                   type: integer
                 claim:
-                  description: 'The live claim that owns the slot, empty without one; shown by `kubectl get`, written with the phase.'
+                  description: 'Name of the active claim that owns the slot, or empty. Updated together with the phase.'
                   maxLength: 253
                   type: string
                 conditions:
-                  description: 'Conditions of the slot; see docs/reasons.'
+                  description: 'Conditions of the slot. See docs/reasons.'
                   items:
                     properties:
                       lastTransitionTime:
@@ -4262,15 +4277,15 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: 'Why, in words, with names and numbers.'
+                        description: 'Human-readable details.'
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: 'The generation of the spec that the condition is about.'
+                        description: 'Generation of the spec that the condition describes.'
                         format: int64
                         type: integer
                       reason:
-                        description: 'Why, in one word that a program may match on.'
+                        description: 'Machine-readable reason in CamelCase.'
                         maxLength: 1024
                         type: string
                       status:
@@ -4281,7 +4296,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: 'What the condition is about.'
+                        description: 'Type of the condition.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -4295,28 +4310,28 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 energy:
-                  description: 'What the machine used. It changes only with phase or power: `homelab-autoscaler energy` adds the time since.'
+                  description: 'Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the time since then.'
                   properties:
                     counters:
-                      description: 'What the metrics count, without the open stretch. Each manager begins them anew.'
+                      description: 'Counters for the metrics, excluding the open interval. Each new manager resets them.'
                       properties:
                         costMicros:
-                          description: 'Cost, in millionths of the currency.'
+                          description: 'Cost in millionths of the currency unit.'
                           format: int64
                           minimum: 0
                           type: integer
                         declaredJoules:
-                          description: 'Energy by declared watts.'
+                          description: 'Energy estimated from `watts`.'
                           format: int64
                           minimum: 0
                           type: integer
                         measuredJoules:
-                          description: 'Energy by a meter.'
+                          description: 'Energy measured by a meter.'
                           format: int64
                           minimum: 0
                           type: integer
                         onSeconds:
-                          description: 'Time on.'
+                          description: 'Time that the machine was on.'
                           format: int64
                           minimum: 0
                           type: integer
@@ -4326,7 +4341,7 @@ spec:
                           minimum: 0
                           type: integer
                         since:
-                          description: 'When that manager began.'
+                          description: 'When the current manager started counting.'
                           format: date-time
                           type: string
                       required:
@@ -4337,20 +4352,20 @@ spec:
                       items:
                         properties:
                           date:
-                            description: 'The day, like `2026-03-29`.'
+                            description: 'The date, for example `2026-03-29`.'
                             maxLength: 10
                             minLength: 10
                             type: string
                           joules:
-                            description: 'Its energy, on and off.'
+                            description: 'Energy used, both while on and while off.'
                             format: int64
                             minimum: 0
                             type: integer
                           measured:
-                            description: 'Whether all of `joules` comes from a meter.'
+                            description: 'Whether all of `joules` was measured by a meter.'
                             type: boolean
                           measuredJoules:
-                            description: 'How much of `joules` comes from a meter.'
+                            description: 'The part of `joules` that was measured by a meter.'
                             format: int64
                             minimum: 0
                             type: integer
@@ -4360,17 +4375,17 @@ spec:
                             minimum: 0
                             type: integer
                           savedJoules:
-                            description: 'What it would have used more, had it idled instead of being off.'
+                            description: 'Energy saved by being off instead of idle.'
                             format: int64
                             minimum: 0
                             type: integer
                           unknownSeconds:
-                            description: 'How long nobody knew whether it was on.'
+                            description: 'How long the power state was unknown.'
                             format: int64
                             minimum: 0
                             type: integer
                           unratedSeconds:
-                            description: 'The part of `onSeconds` with neither a meter nor `watts.idle`: its energy is not in `joules`.'
+                            description: 'The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`.'
                             format: int64
                             minimum: 0
                             type: integer
@@ -4384,23 +4399,23 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     lastSession:
-                      description: 'The last time on that is over; a claim''s energy is taken from it.'
+                      description: 'The last finished period in which the machine was on. Used to compute a claim''s energy.'
                       properties:
                         from:
-                          description: 'When it went on.'
+                          description: 'Start of the period.'
                           format: date-time
                           type: string
                         measuredJoules:
-                          description: 'The difference of the meter''s totals; absent unless both were read.'
+                          description: 'Difference between the meter totals at the start and end. Absent unless both were read.'
                           format: int64
                           minimum: 0
                           type: integer
                         until:
-                          description: 'When that ended.'
+                          description: 'End of the period.'
                           format: date-time
                           type: string
                         watts:
-                          description: 'What the slot declared for it.'
+                          description: 'Estimated power, from the slot''s `watts`.'
                           format: int64
                           minimum: 0
                           type: integer
@@ -4409,19 +4424,19 @@ spec:
                         - until
                       type: object
                     open:
-                      description: 'The time since the last change, which is in no day yet.'
+                      description: 'The interval since the last state change. It is not yet included in `days`.'
                       properties:
                         from:
-                          description: 'When it began.'
+                          description: 'Start of the interval.'
                           format: date-time
                           type: string
                         meterJoules:
-                          description: 'The meter''s total, as the startup Job read it.'
+                          description: 'Meter total read by the startup Job.'
                           format: int64
                           minimum: 0
                           type: integer
                         pricePerKWh:
-                          description: 'The pool''s price when it began, for the counter of cost.'
+                          description: 'The pool''s price at the start of the interval, for the cost counter.'
                           maxLength: 16
                           minLength: 1
                           type: string
@@ -4430,26 +4445,26 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a rate: write a decimal number in quotes, like "0.012"'''
                               rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
                         savedWatts:
-                          description: 'How much less that is than `watts.idle`.'
+                          description: 'Power saved compared with `watts.idle`.'
                           format: int64
                           minimum: 0
                           type: integer
                         source:
-                          description: 'How it will be counted when it ends; absent during a boot, until the startup Job has told.'
+                          description: 'How the interval will be accounted. Absent during startup until the Job has reported.'
                           enum:
                             - measured
                             - declared
                             - mixed
                           type: string
                         state:
-                          description: 'What it counts as.'
+                          description: 'State of the machine in the interval.'
                           enum:
                             - 'on'
                             - 'off'
                             - unknown
                           type: string
                         watts:
-                          description: 'What the slot declared for this state; absent if it declared nothing.'
+                          description: 'Estimated power in this state, from the slot''s `watts`. Absent if that is not set.'
                           format: int64
                           minimum: 0
                           type: integer
@@ -4458,11 +4473,11 @@ spec:
                         - state
                       type: object
                     since:
-                      description: 'When the record began.'
+                      description: 'Start of the record.'
                       format: date-time
                       type: string
                     totalJoules:
-                      description: 'Energy since the record began, without the open stretch. It never falls.'
+                      description: 'Energy since the start of the record, excluding the open interval. It never decreases.'
                       format: int64
                       minimum: 0
                       type: integer
@@ -4471,14 +4486,14 @@ spec:
                     - open
                   type: object
                 lastClaim:
-                  description: 'Digest of the claim that ended last.'
+                  description: 'Summary of the most recently finished claim.'
                   properties:
                     attempt:
-                      description: 'Which consecutive attempt it was.'
+                      description: 'Number of this consecutive startup attempt.'
                       format: int64
                       type: integer
                     call:
-                      description: 'Who had asked for the machine.'
+                      description: 'Source of the claim.'
                       enum:
                         - IncreaseSize
                         - Manual
@@ -4486,24 +4501,24 @@ spec:
                         - Adopt
                       type: string
                     deadlineAt:
-                      description: 'When its boot had to be done, if that never happened.'
+                      description: 'Startup deadline, if the machine never became ready.'
                       format: date-time
                       type: string
                     energy:
-                      description: 'What the machine used for it.'
+                      description: 'Energy used for the claim.'
                       properties:
                         joules:
-                          description: 'Its energy; absent with neither a meter nor `watts.idle`.'
+                          description: 'Energy used. Absent if the slot has neither a meter nor `watts.idle`.'
                           format: int64
                           minimum: 0
                           type: integer
                         onSeconds:
-                          description: 'How long the machine was on for it.'
+                          description: 'How long the machine was on for the claim.'
                           format: int64
                           minimum: 0
                           type: integer
                         source:
-                          description: 'Where `joules` comes from.'
+                          description: 'How `joules` was obtained.'
                           enum:
                             - measured
                             - declared
@@ -4511,11 +4526,11 @@ spec:
                           type: string
                       type: object
                     finishedAt:
-                      description: 'When it ended.'
+                      description: 'When the claim ended.'
                       format: date-time
                       type: string
                     group:
-                      description: 'The pool that it was asked for.'
+                      description: 'Pool that the claim was created for.'
                       maxLength: 253
                       type: string
                     name:
@@ -4523,7 +4538,7 @@ spec:
                       maxLength: 253
                       type: string
                     phase:
-                      description: 'How it ended.'
+                      description: 'Final phase of the claim.'
                       enum:
                         - pending
                         - booting
@@ -4532,10 +4547,10 @@ spec:
                         - completed
                       type: string
                     reachedReady:
-                      description: 'Whether its machine ever took work.'
+                      description: 'Whether the machine became ready.'
                       type: boolean
                     reason:
-                      description: 'Why it ended.'
+                      description: 'Why the claim ended.'
                       enum:
                         - StartupJobCreated
                         - MachineReady
@@ -4560,19 +4575,19 @@ spec:
                         - Abandoned
                       type: string
                     requestedAt:
-                      description: 'When it was asked for.'
+                      description: 'When the machine was requested.'
                       format: date-time
                       type: string
                     streakAt:
-                      description: 'When the present streak of failed boots last grew.'
+                      description: 'When the count of consecutive failed startups last increased.'
                       format: date-time
                       type: string
                     uid:
-                      description: 'Identity of the claim.'
+                      description: 'UID of the claim.'
                       maxLength: 64
                       type: string
                     withdrawnAt:
-                      description: 'When somebody withdrew it; absent if it ended without that.'
+                      description: 'When the claim was deleted. Absent if it ended without being deleted.'
                       format: date-time
                       type: string
                   required:
@@ -4584,11 +4599,11 @@ spec:
                   format: date-time
                   type: string
                 observedGeneration:
-                  description: 'The generation of the spec that the report is about.'
+                  description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
                 phase:
-                  description: 'What the slot reports; computed from claim, power and usability, and input to nothing.'
+                  description: 'Phase of the slot, derived from its claim, power state and usability. Informational only.'
                   enum:
                     - 'off'
                     - pending
@@ -4598,13 +4613,13 @@ spec:
                     - reclaimed
                   type: string
                 powerState:
-                  description: 'Observed power: on iff the node''s Ready condition is True. The condition Observed says what is known.'
+                  description: '`on` if the node''s Ready condition is True, otherwise `off`. The Observed condition has details.'
                   enum:
                     - 'on'
                     - 'off'
                   type: string
                 previousPhase:
-                  description: 'The phase before this one.'
+                  description: 'The previous phase.'
                   enum:
                     - 'off'
                     - pending
@@ -4614,7 +4629,7 @@ spec:
                     - reclaimed
                   type: string
                 recentActivations:
-                  description: 'When the machine booted, in the last 24 hours; at most 512.'
+                  description: 'Times of up to 512 boots in the last 24 hours.'
                   items:
                     format: date-time
                     type: string
@@ -4622,19 +4637,19 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                 recentTransitions:
-                  description: 'The last changes of the phase, in the order they were written; at most 32 of the last 24 hours.'
+                  description: 'Up to 32 phase changes of the last 24 hours, oldest first.'
                   items:
                     properties:
                       at:
-                        description: 'When it was written.'
+                        description: 'When the change was recorded.'
                         format: date-time
                         type: string
                       claim:
-                        description: 'The claim that owned the slot.'
+                        description: 'The owning claim at that time.'
                         maxLength: 253
                         type: string
                       from:
-                        description: 'The phase before; absent for a slot''s first.'
+                        description: 'Previous phase. Absent for the slot''s first phase.'
                         enum:
                           - 'off'
                           - pending
@@ -4644,11 +4659,11 @@ spec:
                           - reclaimed
                         type: string
                       reason:
-                        description: 'Why, in a word.'
+                        description: 'Reason for the change.'
                         maxLength: 256
                         type: string
                       to:
-                        description: 'The phase from then on.'
+                        description: 'New phase.'
                         enum:
                           - 'off'
                           - pending
@@ -4706,7 +4721,7 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: 'What the machine does.'
+        - description: 'Phase of the ScheduledMachine.'
           jsonPath: '.status.phase'
           name: Phase
           type: string
@@ -4714,7 +4729,7 @@ spec:
           jsonPath: '.status.inSchedule'
           name: InSchedule
           type: boolean
-        - description: 'Whether the schedule is followed.'
+        - description: 'Whether the schedule is enabled.'
           jsonPath: '.spec.schedule.enabled'
           name: Enabled
           type: boolean
@@ -4726,11 +4741,11 @@ spec:
           jsonPath: '.spec.schedule.hoursOfDay'
           name: 'Schedule Hours'
           type: string
-        - description: 'Whether the machine is kept away.'
+        - description: 'Whether the kill switch is on.'
           jsonPath: '.spec.killSwitch'
           name: KillSwitch
           type: boolean
-        - description: 'What comes next, and when.'
+        - description: 'The next scheduled change.'
           jsonPath: '.status.conditions[?(@.type=="Scheduled")].message'
           name: Next
           type: string
@@ -4741,7 +4756,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: 'A machine that serves by the clock.'
+          description: 'A machine that joins and leaves the cluster on a schedule.'
           properties:
             apiVersion:
               description: '`5spot.finos.org/v1alpha1`.'
@@ -4752,19 +4767,19 @@ spec:
             metadata:
               type: object
             spec:
-              description: 'Which machine, when, and how it leaves.'
+              description: 'The machine, its schedule and how it is removed.'
               properties:
                 bootstrapSpec:
-                  description: 'What prepares the machine for its cluster.'
+                  description: 'The Cluster API bootstrap config to create for the machine.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version, like `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       type: string
                     spec:
-                      description: 'Its spec, passed on as it is.'
+                      description: 'Spec of the object, passed on unchanged.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
@@ -4779,19 +4794,19 @@ spec:
                   type: string
                 gracefulShutdownTimeout:
                   default: '5m'
-                  description: 'How long the machine serves on after its window, so that work can end.'
+                  description: 'Grace period after the window closes, so that running work can finish before the drain starts.'
                   type: string
                 infrastructureSpec:
-                  description: 'What reaches the machine.'
+                  description: 'The Cluster API infrastructure object to create for the machine.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version, like `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       type: string
                     spec:
-                      description: 'Its spec, passed on as it is.'
+                      description: 'Spec of the object, passed on unchanged.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
@@ -4800,7 +4815,7 @@ spec:
                     - spec
                   type: object
                 killIfCommands:
-                  description: 'When a process of the machine''s owner matches one of these, the machine is given back at once (opt-in).'
+                  description: 'Process patterns (opt-in). The machine is reclaimed immediately when a process of its owner matches one.'
                   items:
                     maxLength: 256
                     minLength: 1
@@ -4810,50 +4825,50 @@ spec:
                   x-kubernetes-list-type: atomic
                 killSwitch:
                   default: false
-                  description: 'The machine leaves at once, without grace and drain, and stays away until this is off.'
+                  description: 'Remove the machine immediately, without grace period or drain, and keep it out while this is true.'
                   type: boolean
                 machineTemplate:
-                  description: 'Labels and annotations of the Machine.'
+                  description: 'Labels and annotations for the Cluster API Machine.'
                   nullable: true
                   properties:
                     annotations:
                       additionalProperties:
                         type: string
-                      description: 'Its annotations.'
+                      description: 'Annotations to add to the Machine.'
                       type: object
                     labels:
                       additionalProperties:
                         type: string
-                      description: 'Its labels.'
+                      description: 'Labels to add to the Machine.'
                       type: object
                   type: object
                 mode:
                   default: Always
-                  description: 'For a slot: whether an open window claims the machine, or only lets others claim it.'
+                  description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.'
                   enum:
                     - Always
                     - OnDemand
                   type: string
                 nodeDrainTimeout:
                   default: '5m'
-                  description: 'How long its pods may take to leave after that.'
+                  description: 'Maximum duration of the drain that follows the grace period.'
                   type: string
                 nodeTaints:
-                  description: 'Taints that the machine''s node carries while it serves.'
+                  description: 'Taints to apply to the machine''s node while it is in the cluster.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'Its key.'
+                        description: 'Taint key.'
                         type: string
                       value:
-                        description: 'Its value; an empty one is none.'
+                        description: 'Taint value. An empty value is the same as none.'
                         nullable: true
                         type: string
                     required:
@@ -4864,38 +4879,38 @@ spec:
                   x-kubernetes-list-type: atomic
                 priority:
                   default: 50
-                  description: 'Kept for manifests that have it; without effect.'
+                  description: 'Has no effect. Accepted for compatibility with 5-spot manifests.'
                   format: int64
                   maximum: 255
                   minimum: 0
                   type: integer
                 schedule:
-                  description: 'When it serves.'
+                  description: 'When the machine is in the cluster.'
                   properties:
                     daysOfWeek:
-                      description: 'Days like `mon`, or ranges like `fri-mon`; commas join them.'
+                      description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: atomic
                     enabled:
                       default: true
-                      description: 'Whether the schedule is followed. Leave it out of Git: a reclaim switches it off.'
+                      description: 'Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false.'
                       type: boolean
                     exceptions:
                       description: 'Days on which no window is open.'
                       items:
                         properties:
                           from:
-                            description: 'First day, like `"2026-12-24"`.'
+                            description: 'First day, for example `"2026-12-24"`.'
                             maxLength: 16
                             type: string
                           reason:
-                            description: 'Why, for people.'
+                            description: 'Human-readable reason.'
                             maxLength: 256
                             type: string
                           to:
-                            description: 'Last day; absent: the first is the only one.'
+                            description: 'Last day (inclusive). Defaults to `from`.'
                             maxLength: 16
                             type: string
                         required:
@@ -4905,22 +4920,22 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     hoursOfDay:
-                      description: 'Whole hours like `9`, or ranges like `9-17`, both ends included; commas join them.'
+                      description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: atomic
                     timezone:
                       default: UTC
-                      description: 'Name of the time zone whose clocks count, like `Europe/Berlin`.'
+                      description: 'Time zone of the schedule, for example `Europe/Berlin`.'
                       maxLength: 64
                       type: string
                     windows:
-                      description: 'Spans to the minute, beside the hours above.'
+                      description: 'Time ranges with minute precision, in addition to `hoursOfDay`.'
                       items:
                         properties:
                           days:
-                            description: 'Days on which the window begins, like `mon-fri`; none means every day.'
+                            description: 'Days on which the window starts, for example `mon-fri`. Empty means every day.'
                             items:
                               maxLength: 316
                               type: string
@@ -4928,11 +4943,11 @@ spec:
                             type: array
                             x-kubernetes-list-type: atomic
                           from:
-                            description: 'First minute, like `"22:30"`.'
+                            description: 'Start time (inclusive), for example `"22:30"`.'
                             maxLength: 16
                             type: string
                           to:
-                            description: 'The minute at which it ends, `"24:00"` for midnight; one before `from` is on the next day.'
+                            description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
                             maxLength: 16
                             type: string
                         required:
@@ -4944,7 +4959,7 @@ spec:
                       x-kubernetes-list-type: atomic
                   type: object
                 slotRef:
-                  description: 'The slot whose machine serves by this schedule. Immutable; without it the machine is one of Cluster API.'
+                  description: 'The slot that follows this schedule. Immutable. If omitted, the machine is created through Cluster API.'
                   properties:
                     name:
                       description: 'Name of a `nodes.infra.homecluster.dev` object.'
@@ -4972,24 +4987,24 @@ spec:
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'
             status:
-              description: 'Reports, and the few instants that must outlast a manager; `schedule.law` lists which of them decide.'
+              description: 'Observed state. It also stores the timestamps and references that must survive a manager restart.'
               properties:
                 appliedNodeTaints:
-                  description: 'Taints that were put on the node.'
+                  description: 'Taints that the operator added to the node.'
                   items:
                     properties:
                       effect:
-                        description: 'What it does to pods that do not tolerate it.'
+                        description: 'Effect on pods that do not tolerate the taint.'
                         enum:
                           - NoSchedule
                           - PreferNoSchedule
                           - NoExecute
                         type: string
                       key:
-                        description: 'Its key.'
+                        description: 'Taint key.'
                         type: string
                       value:
-                        description: 'Its value; an empty one is none.'
+                        description: 'Taint value. An empty value is the same as none.'
                         nullable: true
                         type: string
                     required:
@@ -4999,36 +5014,36 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                 bootstrapRef:
-                  description: 'What prepares it.'
+                  description: 'The Cluster API bootstrap config.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version.'
+                      description: 'API group and version of the object.'
                       maxLength: 316
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       maxLength: 316
                       type: string
                     name:
-                      description: 'Its name.'
+                      description: 'Name of the object.'
                       maxLength: 316
                       type: string
                     namespace:
-                      description: 'Its namespace, empty for the ScheduledMachine''s own.'
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
                       maxLength: 316
                       type: string
                     uid:
-                      description: 'Its identity.'
+                      description: 'UID of the object.'
                       maxLength: 316
                       type: string
                   required:
                     - name
                   type: object
                 claimRef:
-                  description: 'The live claim of the slot.'
+                  description: 'The active claim of the slot.'
                   properties:
                     call:
-                      description: 'Who asked for it.'
+                      description: 'Source of the claim.'
                       enum:
                         - IncreaseSize
                         - Manual
@@ -5036,11 +5051,11 @@ spec:
                         - Adopt
                       type: string
                     name:
-                      description: 'Its name.'
+                      description: 'Name of the claim.'
                       maxLength: 316
                       type: string
                     uid:
-                      description: 'Its identity.'
+                      description: 'UID of the claim.'
                       maxLength: 316
                       type: string
                   required:
@@ -5048,7 +5063,7 @@ spec:
                     - uid
                   type: object
                 conditions:
-                  description: 'Conditions of the machine; see docs/reasons.'
+                  description: 'Conditions of the ScheduledMachine. See docs/reasons.'
                   items:
                     properties:
                       lastTransitionTime:
@@ -5056,15 +5071,15 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: 'Why, in words, with names and numbers.'
+                        description: 'Human-readable details.'
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: 'The generation of the spec that the condition is about.'
+                        description: 'Generation of the spec that the condition describes.'
                         format: int64
                         type: integer
                       reason:
-                        description: 'Why, in one word that a program may match on.'
+                        description: 'Machine-readable reason in CamelCase.'
                         maxLength: 1024
                         type: string
                       status:
@@ -5075,7 +5090,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: 'What the condition is about.'
+                        description: 'Type of the condition.'
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -5092,63 +5107,63 @@ spec:
                   description: 'Whether a window is open.'
                   type: boolean
                 infrastructureRef:
-                  description: 'What reaches it.'
+                  description: 'The Cluster API infrastructure object.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version.'
+                      description: 'API group and version of the object.'
                       maxLength: 316
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       maxLength: 316
                       type: string
                     name:
-                      description: 'Its name.'
+                      description: 'Name of the object.'
                       maxLength: 316
                       type: string
                     namespace:
-                      description: 'Its namespace, empty for the ScheduledMachine''s own.'
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
                       maxLength: 316
                       type: string
                     uid:
-                      description: 'Its identity.'
+                      description: 'UID of the object.'
                       maxLength: 316
                       type: string
                   required:
                     - name
                   type: object
                 lastScheduledTime:
-                  description: 'When its machine was last asked for.'
+                  description: 'When the schedule last requested the machine.'
                   format: date-time
                   type: string
                 machineRef:
-                  description: 'The Machine of Cluster API.'
+                  description: 'The Cluster API Machine.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version.'
+                      description: 'API group and version of the object.'
                       maxLength: 316
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       maxLength: 316
                       type: string
                     name:
-                      description: 'Its name.'
+                      description: 'Name of the object.'
                       maxLength: 316
                       type: string
                     namespace:
-                      description: 'Its namespace, empty for the ScheduledMachine''s own.'
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
                       maxLength: 316
                       type: string
                     uid:
-                      description: 'Its identity.'
+                      description: 'UID of the object.'
                       maxLength: 316
                       type: string
                   required:
                     - name
                   type: object
                 message:
-                  description: 'Why, in words.'
+                  description: 'Human-readable explanation of the phase.'
                   maxLength: 32768
                   type: string
                 nextActivation:
@@ -5156,41 +5171,41 @@ spec:
                   format: date-time
                   type: string
                 nextCleanup:
-                  description: 'When the present window closes; during a grace: when it ends.'
+                  description: 'When the current window closes. During a grace period, when the grace period ends.'
                   format: date-time
                   type: string
                 nodeRef:
                   description: 'The machine''s node.'
                   properties:
                     apiVersion:
-                      description: 'Its group and version.'
+                      description: 'API group and version of the object.'
                       maxLength: 316
                       type: string
                     kind:
-                      description: 'Its kind.'
+                      description: 'Kind of the object.'
                       maxLength: 316
                       type: string
                     name:
-                      description: 'Its name.'
+                      description: 'Name of the object.'
                       maxLength: 316
                       type: string
                     namespace:
-                      description: 'Its namespace, empty for the ScheduledMachine''s own.'
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
                       maxLength: 316
                       type: string
                     uid:
-                      description: 'Its identity.'
+                      description: 'UID of the object.'
                       maxLength: 316
                       type: string
                   required:
                     - name
                   type: object
                 observedGeneration:
-                  description: 'The generation of the spec that the status is about.'
+                  description: 'Generation of the spec that this status describes.'
                   format: int64
                   type: integer
                 phase:
-                  description: 'What the machine does.'
+                  description: 'Current phase.'
                   enum:
                     - Pending
                     - Active
@@ -5202,54 +5217,54 @@ spec:
                     - Error
                   type: string
                 providerID:
-                  description: 'The machine''s provider id.'
+                  description: 'Provider ID of the machine.'
                   maxLength: 1024
                   type: string
                 reclaim:
-                  description: 'The last emergency reclaim.'
+                  description: 'The most recent emergency reclaim.'
                   properties:
                     byHand:
-                      description: 'A person took this machine of Cluster API: enabling the schedule does not bring it back.'
+                      description: 'A user reclaimed this Cluster API machine manually, so enabling the schedule does not return it.'
                       type: boolean
                     disabledGeneration:
-                      description: 'The first generation that was seen after the schedule was switched off for it.'
+                      description: 'First generation observed after the reclaim disabled the schedule.'
                       format: int64
                       type: integer
                     handledAt:
-                      description: 'When it was done.'
+                      description: 'When the reclaim was completed.'
                       format: date-time
                       type: string
                     nodeName:
-                      description: 'The node that left.'
+                      description: 'Name of the reclaimed node.'
                       maxLength: 316
                       type: string
                     nodeUid:
-                      description: 'Its identity; with `requestedAt` that of the request.'
+                      description: 'UID of the node. Together with `requestedAt`, it identifies the request.'
                       maxLength: 316
                       type: string
                     reason:
-                      description: 'Why, as it was asked for.'
+                      description: 'Reason given in the request.'
                       maxLength: 1024
                       type: string
                     requestedAt:
-                      description: 'The instant that the request stated: text, compared for equality only.'
+                      description: 'Time given in the request. It is treated as text and only compared for equality.'
                       maxLength: 316
                       type: string
                     returnedAt:
-                      description: 'When its schedule took the machine back: from then on this return is among `returns`.'
+                      description: 'When the schedule returned the machine to the cluster. Once set, this return is included in `returns`.'
                       format: date-time
                       type: string
                     returns:
-                      description: 'How often the machine came back since, in short succession.'
+                      description: 'Number of automatic returns in short succession. Each one increases the delay before the next.'
                       format: int64
                       type: integer
                   type: object
                 shutdownStartedAt:
-                  description: 'When the present grace began.'
+                  description: 'When the current grace period started.'
                   format: date-time
                   type: string
                 skipUntil:
-                  description: 'Until when an open window claims no machine, because somebody ended its claim by hand.'
+                  description: 'The machine is not claimed again before this time, because its claim was deleted manually.'
                   format: date-time
                   type: string
               type: object

@@ -1,1 +1,1 @@
-"""How answers look: discovery, OpenAPI, tables, lists, negotiation."""
+"""Response rendering: content negotiation, lists, Tables, discovery and OpenAPI."""

@@ -1,4 +1,4 @@
-"""What the server offers: classic and aggregated discovery, and its version."""
+"""API discovery documents, both legacy and aggregated, and the /version document."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from kube_sandbox.apiserver.semantics.resources import Registry, Resource, Subresource
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.registry.resources import Registry, Resource, Subresource
 
 T = TypeVar("T")
-# The Kubernetes version whose behaviour this server follows. kubectl dispatchers pick their binary by it.
+# The Kubernetes version that this server emulates. kubectl dispatchers use it to choose a binary.
 VERSION: JsonObject = {
     "major": "1",
     "minor": "36",
@@ -23,7 +23,7 @@ VERSION: JsonObject = {
     "compiler": "cpython",
     "platform": "any",
 }
-# Groups in the order in which a real server lists them; later ones follow by name.
+# The order in which kube-apiserver lists API groups. Other groups follow alphabetically.
 _GROUP_ORDER = [
     "apps",
     "events.k8s.io",
@@ -42,33 +42,33 @@ _GROUP_ORDER = [
 
 
 class Discovery:
-    """The documents of discovery, made from the registry when asked for."""
+    """Builds discovery documents on demand and caches them until the registry changes."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
         self._cache: dict[Any, Any] = {}
-        self._epoch = -1
+        self._registry_generation = -1
 
-    def _cached(self, key: Any, make: Callable[[], T]) -> T:
-        if self._epoch != self._registry.epoch:
+    def _cached(self, key: Any, build: Callable[[], T]) -> T:
+        if self._registry_generation != self._registry.generation:
             self._cache.clear()
-            self._epoch = self._registry.epoch
+            self._registry_generation = self._registry.generation
         if key not in self._cache:
-            self._cache[key] = make()
-        found: T = self._cache[key]
-        return found
+            self._cache[key] = build()
+        document: T = self._cache[key]
+        return document
 
     def _versions(self) -> dict[str, list[str]]:
-        found: dict[str, list[str]] = {}
+        versions_by_group: dict[str, list[str]] = {}
         for group, version in self._registry.group_versions():
             if group:
-                found.setdefault(group, []).append(version)
+                versions_by_group.setdefault(group, []).append(version)
         rank = {name: index for index, name in enumerate(_GROUP_ORDER)}
-        ordered = sorted(found, key=lambda name: (rank.get(name, len(rank)), name))
-        return {name: sorted(found[name], key=_version_rank) for name in ordered}
+        ordered = sorted(versions_by_group, key=lambda name: (rank.get(name, len(rank)), name))
+        return {name: sorted(versions_by_group[name], key=_version_rank) for name in ordered}
 
     def api(self) -> JsonObject:
-        """GET /api, classic."""
+        """Return the legacy document for GET /api."""
         return {
             "kind": "APIVersions",
             "versions": ["v1"],
@@ -76,42 +76,42 @@ class Discovery:
         }
 
     def apis(self) -> JsonObject:
-        """GET /apis, classic."""
+        """Return the legacy document for GET /apis."""
         return self._cached(
             "apis",
             lambda: {
                 "kind": "APIGroupList",
                 "apiVersion": "v1",
-                "groups": [_group(name, versions) for name, versions in self._versions().items()],
+                "groups": [_group_entry(name, versions) for name, versions in self._versions().items()],
             },
         )
 
     def group(self, name: str) -> JsonObject | None:
-        """GET /apis/GROUP; None when there is no such group."""
+        """Return the document for GET /apis/GROUP, or None if the group is not served."""
         versions = self._versions().get(name)
-        return {"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)} if versions else None
+        return {"kind": "APIGroup", "apiVersion": "v1", **_group_entry(name, versions)} if versions else None
 
     def resources(self, group: str, version: str) -> JsonObject | None:
-        """GET /api/v1 or /apis/GROUP/VERSION; None when there is no such version."""
+        """Return the document for GET /api/v1 or /apis/GROUP/VERSION, or None if the version is not served."""
         return self._cached(("resources", group, version), lambda: self._resources(group, version))
 
     def _resources(self, group: str, version: str) -> JsonObject | None:
-        found = self._registry.group_versions().get((group, version))
-        if found is None:
+        resources = self._registry.group_versions().get((group, version))
+        if resources is None:
             return None
-        listed: list[JsonObject] = []
-        for resource in sorted(found, key=lambda item: item.plural):
-            listed.append(_resource(resource))
-            listed += [_subresource(resource, item) for item in resource.subresources.values()]
+        entries: list[JsonObject] = []
+        for resource in sorted(resources, key=lambda item: item.plural):
+            entries.append(_resource_entry(resource))
+            entries += [_subresource_entry(resource, item) for item in resource.subresources.values()]
         return {
             "kind": "APIResourceList",
             "apiVersion": "v1",
             "groupVersion": f"{group}/{version}" if group else version,
-            "resources": listed,
+            "resources": entries,
         }
 
     def aggregated(self, version: str, *, core: bool) -> JsonObject:
-        """GET /api or /apis as an APIGroupDiscoveryList."""
+        """Return the APIGroupDiscoveryList for GET /api (`core`) or GET /apis."""
         return self._cached((version, core), lambda: self._aggregated(version, core=core))
 
     def _aggregated(self, version: str, *, core: bool) -> JsonObject:
@@ -120,18 +120,18 @@ class Discovery:
         items = []
         for name, versions in groups.items():
             metadata = {"name": name, "creationTimestamp": None} if name else {"creationTimestamp": None}
-            listed = [
+            entries = [
                 {
-                    "version": one,
+                    "version": group_version,
                     "freshness": "Current",
                     "resources": [
                         _aggregated_resource(resource)
-                        for resource in sorted(by_version[name, one], key=lambda item: item.plural)
+                        for resource in sorted(by_version[name, group_version], key=lambda item: item.plural)
                     ],
                 }
-                for one in versions
+                for group_version in versions
             ]
-            items.append({"metadata": metadata, "versions": listed})
+            items.append({"metadata": metadata, "versions": entries})
         return {
             "kind": "APIGroupDiscoveryList",
             "apiVersion": f"apidiscovery.k8s.io/{version}",
@@ -141,23 +141,23 @@ class Discovery:
 
 
 def _version_rank(version: str) -> tuple[int, int, int, str]:
-    """Stable versions first, then betas, then alphas; newer first."""
-    for stage, word in ((1, "beta"), (2, "alpha")):
-        if word in version:
-            major, _, minor = version.removeprefix("v").partition(word)
+    """Return the sort key of an API version: stable before beta before alpha, then newest first."""
+    for stage, suffix in ((1, "beta"), (2, "alpha")):
+        if suffix in version:
+            major, _, minor = version.removeprefix("v").partition(suffix)
             if major.isdigit():
                 return (stage, -int(major), -int(minor or 0), "")
     major = version.removeprefix("v")
     return (0, -int(major), 0, "") if major.isdigit() else (3, 0, 0, version)
 
 
-def _group(name: str, versions: list[str]) -> JsonObject:
-    listed = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
-    return {"name": name, "versions": listed, "preferredVersion": listed[0]}
+def _group_entry(name: str, versions: list[str]) -> JsonObject:
+    entries = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
+    return {"name": name, "versions": entries, "preferredVersion": entries[0]}
 
 
-def _resource(resource: Resource) -> JsonObject:
-    shown: JsonObject = {
+def _resource_entry(resource: Resource) -> JsonObject:
+    entry: JsonObject = {
         "name": resource.plural,
         "singularName": resource.singular,
         "namespaced": resource.namespaced,
@@ -165,14 +165,14 @@ def _resource(resource: Resource) -> JsonObject:
         "verbs": list(resource.verbs),
     }
     if resource.short_names:
-        shown["shortNames"] = list(resource.short_names)
+        entry["shortNames"] = list(resource.short_names)
     if resource.categories:
-        shown["categories"] = list(resource.categories)
-    return shown
+        entry["categories"] = list(resource.categories)
+    return entry
 
 
-def _subresource(resource: Resource, item: Subresource) -> JsonObject:
-    shown: JsonObject = {
+def _subresource_entry(resource: Resource, item: Subresource) -> JsonObject:
+    entry: JsonObject = {
         "name": f"{resource.plural}/{item.name}",
         "singularName": "",
         "namespaced": resource.namespaced,
@@ -180,14 +180,14 @@ def _subresource(resource: Resource, item: Subresource) -> JsonObject:
         "verbs": list(item.verbs),
     }
     if item.group is not None:
-        shown["group"] = item.group
-        shown["version"] = item.version
-    return shown
+        entry["group"] = item.group
+        entry["version"] = item.version
+    return entry
 
 
 def _aggregated_resource(resource: Resource) -> JsonObject:
     kind = {"group": resource.group, "version": resource.version, "kind": resource.kind}
-    shown: JsonObject = {
+    entry: JsonObject = {
         "resource": resource.plural,
         "responseKind": kind,
         "scope": "Namespaced" if resource.namespaced else "Cluster",
@@ -195,11 +195,11 @@ def _aggregated_resource(resource: Resource) -> JsonObject:
         "verbs": list(resource.verbs),
     }
     if resource.short_names:
-        shown["shortNames"] = list(resource.short_names)
+        entry["shortNames"] = list(resource.short_names)
     if resource.categories:
-        shown["categories"] = list(resource.categories)
+        entry["categories"] = list(resource.categories)
     if resource.subresources:
-        shown["subresources"] = [
+        entry["subresources"] = [
             {
                 "subresource": item.name,
                 "responseKind": {
@@ -211,4 +211,4 @@ def _aggregated_resource(resource: Resource) -> JsonObject:
             }
             for item in resource.subresources.values()
         ]
-    return shown
+    return entry

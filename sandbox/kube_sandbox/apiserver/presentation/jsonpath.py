@@ -1,7 +1,7 @@
-"""The JSONPath that printer columns and selectable fields use.
+"""The subset of JSONPath needed for CRD printer columns and selectable fields.
 
-Fields (`.a.b`, `['a']`), indexes, `[*]`, recursive descent is not supported; filters compare one field with a
-literal (`[?(@.type=="Ready")]`). That covers what CRDs in the wild contain; anything else finds nothing.
+It supports fields (`.a.b`, `['a']`), indexes, `[*]` and filters that compare one field with a literal
+(`[?(@.type=="Ready")]`). Other syntax, such as recursive descent, matches nothing.
 """
 
 from __future__ import annotations
@@ -14,23 +14,23 @@ _TOKEN = re.compile(
     r"""\.(?P<field>[^.\[\]()?*]+)|\[\?\(@\.(?P<path>[\w.]+)\s*(?P<op>==|!=)\s*(?P<value>'[^']*'|"[^"]*"|[^)]+)\)\]"""
     r"""|\[(?P<index>-?\d+|\*)\]|\['(?P<quoted>[^']*)'\]"""
 )
-Step = tuple[str, str, str, str]
+PathStep = tuple[str, str, str, str]
 
 
 @lru_cache(maxsize=512)
-def parse(path: str) -> tuple[Step, ...] | None:
-    """The steps of a path; None when it uses what is not supported."""
+def parse(path: str) -> tuple[PathStep, ...] | None:
+    """Parse a path into (kind, name, operator, literal) steps. Return None for unsupported syntax."""
     text = path.strip().removeprefix("{").removesuffix("}").removeprefix("$")
     if text and not text.startswith((".", "[")):
         text = "." + text
     text = text.replace("\\.", "\0")
-    steps: list[Step] = []
-    at = 0
-    while at < len(text):
-        match = _TOKEN.match(text, at)
+    steps: list[PathStep] = []
+    position = 0
+    while position < len(text):
+        match = _TOKEN.match(text, position)
         if match is None:
             return None
-        at = match.end()
+        position = match.end()
         if match["field"] is not None:
             steps.append(("field", match["field"].replace("\0", "."), "", ""))
         elif match["quoted"] is not None:
@@ -43,24 +43,24 @@ def parse(path: str) -> tuple[Step, ...] | None:
 
 
 def find(body: Any, path: str) -> list[Any]:
-    """All values at a path."""
+    """Return all values that match a JSONPath."""
     steps = parse(path)
     if steps is None:
         return []
     values = [body]
     for kind, name, operator, literal in steps:
-        found: list[Any] = []
+        matches: list[Any] = []
         for value in values:
             if kind == "field" and isinstance(value, dict) and name in value:
-                found.append(value[name])
+                matches.append(value[name])
             elif kind == "index" and isinstance(value, list):
                 if name == "*":
-                    found.extend(value)
+                    matches.extend(value)
                 elif -len(value) <= int(name) < len(value):
-                    found.append(value[int(name)])
+                    matches.append(value[int(name)])
             elif kind == "filter" and isinstance(value, list):
-                found.extend(item for item in value if _matches(item, name, operator, literal))
-        values = found
+                matches.extend(item for item in value if _matches(item, name, operator, literal))
+        values = matches
     return values
 
 

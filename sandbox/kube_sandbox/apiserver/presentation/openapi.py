@@ -1,6 +1,6 @@
-"""OpenAPI v3: enough for kubectl's validation on the server and for `kubectl explain`.
+"""OpenAPI v3 documents, sufficient for `kubectl explain` and kubectl's server-side field validation.
 
-Schemas of custom resources are the CRDs' own. Those of built-in kinds have fields and types but no descriptions.
+Custom resources use the schema of their CRD. Schemas of built-in kinds have fields and types but no descriptions.
 """
 
 from __future__ import annotations
@@ -13,39 +13,41 @@ import orjson
 from kube_sandbox.apiserver.builtin.types import OBJECT_META
 
 if TYPE_CHECKING:
-    from kube_sandbox.apiserver.semantics.resources import Registry, Resource
-    from kube_sandbox.apiserver.semantics.shape import Shape
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.registry.resources import Registry, Resource
+    from kube_sandbox.apiserver.schema.shape import Shape
 
 _TYPES = {"string", "integer", "number", "boolean"}
 _PARAMETERS = ("dryRun", "fieldManager", "fieldValidation", "force", "pretty")
 
 
 class OpenApi:
-    """The documents, one per group and version, made when asked for."""
+    """Builds one OpenAPI document per group version on demand and caches it until the registry changes."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
-        self._epoch = -1
+        self._registry_generation = -1
         self._documents: dict[str, bytes] = {}
         self._hashes: dict[str, str] = {}
 
     def _refresh(self) -> None:
-        if self._epoch == self._registry.epoch:
+        if self._registry_generation == self._registry.generation:
             return
-        self._epoch = self._registry.epoch
+        self._registry_generation = self._registry.generation
         self._documents.clear()
         self._hashes = {
             _key(group, version): hashlib.sha256(
-                orjson.dumps([[item.plural, item.kind, item.schema.openapi if item.schema else None] for item in found])
+                orjson.dumps(
+                    [[item.plural, item.kind, item.schema.openapi if item.schema else None] for item in served]
+                )
             )
             .hexdigest()
             .upper()[:32]
-            for (group, version), found in self._registry.group_versions().items()
+            for (group, version), served in self._registry.group_versions().items()
         }
 
     def root(self) -> JsonObject:
-        """GET /openapi/v3."""
+        """Return the index document for GET /openapi/v3."""
         self._refresh()
         return {
             "paths": {
@@ -54,19 +56,19 @@ class OpenApi:
         }
 
     def current_hash(self, key: str) -> str | None:
-        """The hash of a document; None when there is none under that key."""
+        """Return the hash of the document for a key such as `apis/batch/v1`, or None if there is none."""
         self._refresh()
         return self._hashes.get(key)
 
     def document(self, key: str) -> bytes | None:
-        """GET /openapi/v3/KEY."""
+        """Return the encoded document for GET /openapi/v3/KEY, or None if there is none."""
         self._refresh()
         if key not in self._hashes:
             return None
         if key not in self._documents:
             resources = next(
-                found
-                for (group, version), found in self._registry.group_versions().items()
+                served
+                for (group, version), served in self._registry.group_versions().items()
                 if _key(group, version) == key
             )
             self._documents[key] = orjson.dumps(_document(resources))
@@ -83,14 +85,14 @@ def _gvk(resource: Resource) -> JsonObject:
 
 def _document(resources: list[Resource]) -> JsonObject:
     schemas: dict[str, JsonObject] = {}
-    writer = _Writer(schemas)
+    builder = _SchemaBuilder(schemas)
     paths: JsonObject = {}
     for resource in resources:
         name = _schema_name(resource)
         if resource.schema is not None:
-            schema = _with_frame(resource.schema.openapi, writer)
+            schema = _with_standard_fields(resource.schema.openapi, builder)
         else:
-            schema = writer.inline(resource.shape)
+            schema = builder.inline(resource.shape)
         schema["x-kubernetes-group-version-kind"] = [_gvk(resource)]
         schemas[name] = schema
         _add_paths(paths, resource, name)
@@ -132,11 +134,16 @@ def _add_paths(paths: JsonObject, resource: Resource, name: str) -> None:
     paths[f"{base}/{resource.plural}"] = collection
     if "get" not in resource.verbs:
         return
-    one: JsonObject = {"get": {**operation, "x-kubernetes-action": "get"}}
+    object_operations: JsonObject = {"get": {**operation, "x-kubernetes-action": "get"}}
     for method, action in (("put", "put"), ("patch", "patch")):
-        one[method] = {**operation, "x-kubernetes-action": action, "parameters": parameters, "requestBody": body}
-    one["delete"] = {**operation, "x-kubernetes-action": "delete"}
-    paths[f"{base}/{resource.plural}/{{name}}"] = one
+        object_operations[method] = {
+            **operation,
+            "x-kubernetes-action": action,
+            "parameters": parameters,
+            "requestBody": body,
+        }
+    object_operations["delete"] = {**operation, "x-kubernetes-action": "delete"}
+    paths[f"{base}/{resource.plural}/{{name}}"] = object_operations
     for item in resource.subresources.values():
         entry: JsonObject = {}
         for verb, method in (("get", "get"), ("update", "put"), ("patch", "patch"), ("create", "post")):
@@ -147,26 +154,26 @@ def _add_paths(paths: JsonObject, resource: Resource, name: str) -> None:
         paths[f"{base}/{resource.plural}/{{name}}/{item.name}"] = entry
 
 
-def _with_frame(schema: JsonObject, writer: _Writer) -> JsonObject:
-    """A CRD's schema with the fields that every object has."""
+def _with_standard_fields(schema: JsonObject, builder: _SchemaBuilder) -> JsonObject:
+    """Return a CRD schema with the apiVersion, kind and metadata properties added."""
     properties = dict(schema.get("properties") or {})
     properties["apiVersion"] = {"type": "string", "description": "The version of this representation."}
     properties["kind"] = {"type": "string", "description": "The kind of this object."}
     properties["metadata"] = {
         "description": "Standard object's metadata.",
-        "allOf": [writer.reference(OBJECT_META)],
+        "allOf": [builder.reference(OBJECT_META)],
     }
     return {**schema, "properties": properties}
 
 
-class _Writer:
-    """Turns shapes of built-in types into schemas; named types become components."""
+class _SchemaBuilder:
+    """Converts the shapes of built-in types to OpenAPI schemas. Named types become components."""
 
     def __init__(self, schemas: dict[str, JsonObject]) -> None:
         self._schemas = schemas
 
     def reference(self, shape: Shape) -> JsonObject:
-        """A reference to a named type."""
+        """Return a `$ref` to a named type, adding the type to the components on first use."""
         name = f"io.k8s.{shape.name}"
         if name not in self._schemas:
             self._schemas[name] = {}
@@ -174,31 +181,31 @@ class _Writer:
         return {"$ref": f"#/components/schemas/{name}"}
 
     def inline(self, shape: Shape) -> JsonObject:
-        """The schema of an object in full."""
+        """Return the full schema of an object type."""
         return {
             "type": "object",
-            "properties": {key: self.of(child) for key, child in shape.fields.items()},
+            "properties": {key: self.schema_for(child) for key, child in shape.fields.items()},
         }
 
-    def of(self, shape: Shape) -> JsonObject:
-        """The schema of any value."""
+    def schema_for(self, shape: Shape) -> JsonObject:
+        """Return the schema of any shape, with references for object types."""
         kind = shape.kind
         if kind == "object":
             return {"allOf": [self.reference(shape)]}
         if kind == "map":
             assert shape.values is not None
-            return {"type": "object", "additionalProperties": self.of(shape.values)}
+            return {"type": "object", "additionalProperties": self.schema_for(shape.values)}
         if kind == "list":
             assert shape.items is not None
-            found: dict[str, Any] = {"type": "array", "items": self.of(shape.items)}
+            schema: dict[str, Any] = {"type": "array", "items": self.schema_for(shape.items)}
             if shape.keys:
-                found["x-kubernetes-list-type"] = "map"
-                found["x-kubernetes-list-map-keys"] = list(shape.keys)
+                schema["x-kubernetes-list-type"] = "map"
+                schema["x-kubernetes-list-map-keys"] = list(shape.keys)
             if shape.merge is not None:
-                found["x-kubernetes-patch-strategy"] = "merge"
+                schema["x-kubernetes-patch-strategy"] = "merge"
                 if shape.merge:
-                    found["x-kubernetes-patch-merge-key"] = shape.merge
-            return found
+                    schema["x-kubernetes-patch-merge-key"] = shape.merge
+            return schema
         if kind in _TYPES:
             return {"type": kind}
         if kind == "long":

@@ -1,4 +1,4 @@
-"""Tables: what `kubectl get` prints."""
+"""Conversion of objects to a meta.k8s.io/v1 Table, which `kubectl get` prints."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING, Any
 
 import orjson
 
-from kube_sandbox.apiserver.presentation.ages import age
+from kube_sandbox.apiserver.presentation.durations import format_age
 from kube_sandbox.apiserver.presentation.jsonpath import find
-from kube_sandbox.apiserver.semantics.resources import Column, Resource
+from kube_sandbox.apiserver.registry.resources import Column, Resource
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 NAME_COLUMN: JsonObject = {
     "name": "Name",
@@ -24,8 +24,8 @@ NAME_COLUMN: JsonObject = {
 }
 
 
-def columns_of_crd(version: JsonObject) -> tuple[Column, ...]:
-    """The printer columns of a CRD version; just the age without any."""
+def crd_columns(version: JsonObject) -> tuple[Column, ...]:
+    """Return the printer columns of a CRD version, or only Age if it defines none."""
     defined = version.get("additionalPrinterColumns") or [
         {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
     ]
@@ -39,14 +39,14 @@ def _crd_column(entry: JsonObject) -> Column:
         values = find(body, path)
         if not values:
             return None
-        return convert(values, kind, now)
+        return convert_cell(values, kind, now)
 
     description = entry.get("description") or f"Custom resource definition column (in JSONPath format): {path}"
     return Column(entry["name"], kind, cell, description, entry.get("priority", 0), entry.get("format", ""))
 
 
-def convert(values: list[Any], kind: str, now: datetime) -> Any:
-    """The cell for what a column's path found; null for values of another type."""
+def convert_cell(values: list[Any], kind: str, now: datetime) -> Any:
+    """Convert JSONPath results to a cell of the column type `kind`. A number or boolean mismatch gives None."""
     value = values[0]
     if kind == "string":
         if len(values) > 1 or isinstance(value, dict | list):
@@ -55,7 +55,13 @@ def convert(values: list[Any], kind: str, now: datetime) -> Any:
             return str(value).lower()
         return value if isinstance(value, str) else str(value)
     if kind == "date":
-        return age(value, now) if isinstance(value, str) and value else "<unknown>" if value is None else "<invalid>"
+        return (
+            format_age(value, now)
+            if isinstance(value, str) and value
+            else "<unknown>"
+            if value is None
+            else "<invalid>"
+        )
     if kind == "integer":
         return int(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
     if kind == "number":
@@ -63,8 +69,8 @@ def convert(values: list[Any], kind: str, now: datetime) -> Any:
     return value if kind != "boolean" or isinstance(value, bool) else None
 
 
-def definitions(resource: Resource) -> list[JsonObject]:
-    """The columns' headings."""
+def column_definitions(resource: Resource) -> list[JsonObject]:
+    """Return the `columnDefinitions` of a resource's Table."""
     return [
         *([NAME_COLUMN] if resource.name_column else []),
         *(
@@ -80,7 +86,7 @@ def definitions(resource: Resource) -> list[JsonObject]:
     ]
 
 
-def table(
+def to_table(
     resource: Resource,
     bodies: list[JsonObject],
     metadata: JsonObject,
@@ -89,21 +95,21 @@ def table(
     *,
     headings: bool = True,
 ) -> JsonObject:
-    """A Table of objects.
+    """Return a Table with one row per object.
 
     Args:
-        resource: their kind.
-        bodies: the objects, in the served version.
-        metadata: of the list, or of the object.
-        now: for ages.
-        include: what rows carry: Metadata (default), None or Object.
-        headings: false for all but the first event of a watch.
+        resource: The resource of the objects.
+        bodies: The objects, in the served version.
+        metadata: The metadata of the Table.
+        now: The current time, used for ages.
+        include: The `includeObject` parameter: "Metadata" (the default), "None" or "Object".
+        headings: Whether to include column definitions. A watch sends them only in its first event.
     """
     return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
         "metadata": metadata,
-        "columnDefinitions": definitions(resource) if headings else None,
+        "columnDefinitions": column_definitions(resource) if headings else None,
         "rows": [
             {
                 "cells": [
@@ -120,9 +126,9 @@ def table(
 def _row_object(body: JsonObject, include: str) -> JsonObject | None:
     if include == "None":
         return None
-    return body if include == "Object" else partial(body)
+    return body if include == "Object" else to_partial_metadata(body)
 
 
-def partial(body: JsonObject) -> JsonObject:
-    """An object's metadata alone."""
+def to_partial_metadata(body: JsonObject) -> JsonObject:
+    """Return an object as PartialObjectMetadata."""
     return {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": body["metadata"]}

@@ -1,9 +1,8 @@
-"""Persistence: a snapshot and a journal of changes in one directory.
+"""Optional persistence of the store as a snapshot file and a journal of later changes.
 
-Every commit is one line at the end of the journal, written before its answer is sent, so that killing the process loses
-nothing that was answered. Not guaranteed: that a power cut of the machine loses nothing, since the operating system is
-not asked to flush. A start reads the snapshot and the journal and writes a new snapshot; a half-written last line, as a
-kill can leave it, is cut off.
+Each commit is appended to the journal before the response is sent, so killing the process loses no acknowledged write.
+A power failure can lose writes because the journal is not fsynced. At startup the server loads both files, ignores a
+partially written last line and writes a new snapshot.
 """
 
 from __future__ import annotations
@@ -14,32 +13,32 @@ from typing import TYPE_CHECKING, BinaryIO
 
 import orjson
 
-from kube_sandbox.apiserver.store.objects import Change, Key, Stored
+from kube_sandbox.apiserver.store.objects import Change, Key, StoredObject
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.store.store import Store
-    from kube_sandbox.types import JsonObject
 
-_FORMAT = 1
+_FORMAT_VERSION = 1
 
 
 class JournalError(OSError):
-    """The directory is in use, or holds something that this version cannot read."""
+    """The data directory is in use, corrupt or in an unsupported format."""
 
 
 class Journal:
-    """The files of one server. Only one process may use a directory at a time.
+    """The snapshot and journal files of one server. The directory is locked against other processes.
 
     Args:
-        directory: made if it is not there.
-        limit: bytes of the journal from which on it is replaced by a new snapshot, provided that it has grown to
-            several times the last one: renewed leases would fill the disk otherwise.
+        directory: The data directory. It is created if it does not exist.
+        limit: The journal size in bytes that triggers compaction. It is raised to at least four times the snapshot
+            size. Without compaction, Lease renewals would fill the disk.
 
     Raises:
-        JournalError: another process uses the directory.
+        JournalError: Another process is using the directory.
     """
 
     def __init__(self, directory: Path, limit: int = 64 * 1024 * 1024) -> None:
@@ -60,84 +59,85 @@ class Journal:
             ) from None
 
     def load(self, store: Store) -> None:
-        """Bring a new store to the state of the files, and start a new journal from there.
+        """Restore an empty store from the files, then start a new journal.
 
         Raises:
-            JournalError: naming the file and line that cannot be read.
+            JournalError: A file is corrupt or has an unsupported format.
         """
-        for line in _lines(self._snapshot, tolerant=False):
+        for line in _read_lines(self._snapshot, allow_truncated=False):
             if "format" in line:
-                if line["format"] != _FORMAT:
+                if line["format"] != _FORMAT_VERSION:
                     raise JournalError(
-                        f"{self._snapshot}: format {line['format']} is not known, this version reads {_FORMAT}"
+                        f"{self._snapshot}: format {line['format']} is not known, this version reads {_FORMAT_VERSION}"
                     )
                 store.revision = line["revision"]
                 continue
-            store.collection(line["c"]).place(_stored(line))
-        for line in _lines(self._path, tolerant=True):
+            store.collection(line["c"]).upsert(_decode_object(line))
+        for line in _read_lines(self._path, allow_truncated=True):
             if line["r"] <= store.revision:
                 continue
             previous = store.collection(line["c"]).get(Key(*line["k"]))
             kind = "DELETED" if line["t"] == "D" else "MODIFIED" if previous else "ADDED"
-            store.replay(Change(line["r"], kind, line["c"], _stored(line), previous))  # type: ignore[arg-type]
-        # Watches may go on from any revision that the journal still told of; nothing is known from before it.
-        first = next(
-            (change.revision - 1 for change in sorted(_log(store), key=lambda item: item.revision)), store.revision
+            store.replay(Change(line["r"], kind, line["c"], _decode_object(line), previous))  # type: ignore[arg-type]
+        # Watches can resume from any revision in the replayed journal, but not from earlier ones.
+        oldest = next(
+            (change.revision - 1 for change in sorted(_logged_changes(store), key=lambda item: item.revision)),
+            store.revision,
         )
-        store.oldest = max(store.oldest, first)
+        store.oldest = max(store.oldest, oldest)
         self._store = store
         self._compact(store)
 
     def _compact(self, store: Store) -> None:
-        """Write everything into a new snapshot, then empty the journal. Safe to be killed in between."""
-        fresh = self._snapshot.with_suffix(".new")
-        with fresh.open("wb") as out:
-            out.write(orjson.dumps({"format": _FORMAT, "revision": store.revision}) + b"\n")
-            for name, stored in store.everything():
-                out.write(_line("S", name, stored))
+        """Write a new snapshot, then truncate the journal. A crash between the two steps loses nothing."""
+        new_snapshot = self._snapshot.with_suffix(".new")
+        with new_snapshot.open("wb") as out:
+            out.write(orjson.dumps({"format": _FORMAT_VERSION, "revision": store.revision}) + b"\n")
+            for name, stored in store.all_objects():
+                out.write(_encode_line("S", name, stored))
             out.flush()
             os.fsync(out.fileno())
-        fresh.replace(self._snapshot)
+        new_snapshot.replace(self._snapshot)
         self._limit = max(self._limit, 4 * self._snapshot.stat().st_size)
         self._size = 0
         if self._file is not None:
             self._file.close()
-        # Unbuffered: a line is with the operating system before its answer goes out.
+        # Unbuffered, so that each line reaches the operating system before the response is sent.
         self._file = self._path.open("wb", buffering=0)
 
     def append(self, change: Change) -> None:
-        """Write one commit down."""
+        """Append a change to the journal, and compact the journal if it is too large."""
         if self._file is None:
             return
-        line = _line("D" if change.type == "DELETED" else "P", change.collection, change.stored)
+        line = _encode_line("D" if change.type == "DELETED" else "P", change.collection, change.stored)
         self._file.write(line)
         self._size += len(line)
         if self._size > self._limit and self._store is not None:
             self._compact(self._store)
 
     def close(self) -> None:
-        """Close the files and let others use the directory."""
+        """Close the files and unlock the directory."""
         if self._file is not None:
             self._file.close()
             self._file = None
         self._lock.close()
 
 
-def _log(store: Store) -> Iterator[Change]:
+def _logged_changes(store: Store) -> Iterator[Change]:
     for collection in store.collections():
         yield from collection.log
 
 
-def _line(kind: str, collection: str, stored: Stored) -> bytes:
+def _encode_line(kind: str, collection: str, stored: StoredObject) -> bytes:
     head = orjson.dumps({"t": kind, "r": stored.revision, "c": collection, "k": list(stored.key)})
     return head[:-1] + b',"o":' + stored.raw + b"}\n"
 
 
-def _stored(line: JsonObject) -> Stored:
-    return Stored.of(Key(*line["k"]), line["r"], line["o"])
+def _decode_object(line: JsonObject) -> StoredObject:
+    return StoredObject.from_body(Key(*line["k"]), line["r"], line["o"])
 
 
-def _lines(path: Path, *, tolerant: bool) -> Iterator[JsonObject]:
+def _read_lines(path: Path, *, allow_truncated: bool) -> Iterator[JsonObject]:
     if not path.exists():
         return
     with path.open("rb") as lines:
@@ -145,7 +145,7 @@ def _lines(path: Path, *, tolerant: bool) -> Iterator[JsonObject]:
             try:
                 line: JsonObject = orjson.loads(raw)
             except orjson.JSONDecodeError as error:
-                if tolerant and not raw.endswith(b"\n"):
+                if allow_truncated and not raw.endswith(b"\n"):
                     return
                 raise JournalError(f"{path}, line {number} cannot be read: {error}") from None
             yield line

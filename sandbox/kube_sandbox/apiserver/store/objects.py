@@ -1,4 +1,4 @@
-"""The two records that everything else is made of: an object at a revision, and a change between two of them."""
+"""The records of the store: object keys, stored objects and changes."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 import orjson
 
 if TYPE_CHECKING:
-    from kube_sandbox.types import JsonObject
+    from kube_sandbox.apimachinery.types import JsonObject
 
 
 _NO_LABELS: dict[str, str] = {}
 
 
 class Key(NamedTuple):
-    """Where an object lies inside its collection; the namespace of a cluster-scoped object is empty.
+    """The key of an object within its collection. The namespace is empty for cluster-scoped objects.
 
-    Sorts as lists do: by namespace, then name.
+    Keys sort in list order: by namespace, then by name.
     """
 
     namespace: str
@@ -25,11 +25,11 @@ class Key(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Stored:
-    """One object at one revision, kept as the bytes that clients get.
+class StoredObject:
+    """An object at one revision, kept as JSON bytes.
 
-    Bytes instead of dictionaries because they cannot be changed by accident, cost a fifth of the memory, and are what
-    a reply needs anyway; parsing them again takes about 3 us for an object of 1 KB.
+    Unlike dictionaries, bytes are immutable, need a fifth of the memory and can be sent to clients directly. Parsing an
+    object of 1 KB takes about 3 microseconds.
     """
 
     key: Key
@@ -39,15 +39,15 @@ class Stored:
     uid: str
 
     def load(self) -> JsonObject:
-        """A copy of the object that the caller may change."""
+        """Return a parsed copy of the object, which the caller may modify."""
         loaded: JsonObject = orjson.loads(self.raw)
         return loaded
 
     @classmethod
-    def of(cls, key: Key, revision: int, body: JsonObject) -> Stored:
-        """The record of an object; its metadata.resourceVersion must already be the revision."""
+    def from_body(cls, key: Key, revision: int, body: JsonObject) -> StoredObject:
+        """Encode an object. Its metadata.resourceVersion must already be set to `revision`."""
         metadata = body["metadata"]
-        # The encoder hands out its buffer, which is several times too large to be kept: copy what is in it.
+        # orjson returns an oversized buffer. Copy the content so that the buffer can be freed.
         raw = bytes(memoryview(orjson.dumps(body)))
         return cls(key, revision, raw, metadata.get("labels") or _NO_LABELS, metadata.get("uid", ""))
 
@@ -57,17 +57,17 @@ ChangeType = Literal["ADDED", "MODIFIED", "DELETED"]
 
 @dataclass(slots=True, eq=False)
 class Change:
-    """What one commit did to one object.
+    """The effect of one commit on one object.
 
-    `stored` is the state after an ADDED or MODIFIED, and for a DELETED the last state under the revision of the
-    deletion. `previous` is the state before, if there was one: selectors need both to tell whether an object entered
-    or left what a watcher sees, and snapshots are made by walking changes backwards.
+    `stored` is the new state. For DELETED it is the last state, with the revision of the deletion. `previous` is the
+    state before the change, or None for ADDED. Watches use both to detect objects that start or stop matching a
+    selector. Older revisions are reconstructed from `previous`.
     """
 
     revision: int
     type: ChangeType
     collection: str
-    stored: Stored
-    previous: Stored | None
-    # Encoded watch lines by representation, shared between all watchers that want the same one.
-    lines: dict[Any, bytes] = field(default_factory=dict)
+    stored: StoredObject
+    previous: StoredObject | None
+    # Cache of encoded watch events by representation, shared by all watchers.
+    encoded_events: dict[Any, bytes] = field(default_factory=dict)

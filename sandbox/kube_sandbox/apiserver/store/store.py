@@ -1,8 +1,9 @@
-"""Objects under one global revision, with a bounded log of changes.
+"""The object store, with one global revision and a bounded change log.
 
-Guarantees: every commit gets the next revision, in the order in which commits are made; a change reaches watchers
-after the object is readable; an older state can be read as long as the log reaches back to it. Not guaranteed:
-anything across threads. The store belongs to one asyncio loop and never awaits, so each call is atomic there.
+Each commit gets the next revision. Watchers receive a change only after the object is readable. Older revisions can be
+read as long as the change log covers them.
+
+The store is not thread-safe. It is used from one asyncio event loop and never awaits, so every call is atomic.
 """
 
 from __future__ import annotations
@@ -11,21 +12,21 @@ import bisect
 from collections import deque
 from typing import TYPE_CHECKING
 
-from kube_sandbox.apiserver.store.objects import Change, Key, Stored
+from kube_sandbox.apiserver.store.objects import Change, Key, StoredObject
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.store.watchers import Watcher
-    from kube_sandbox.types import JsonObject
 
 
 class ExpiredRevisionError(Exception):
-    """The log no longer reaches back to the wanted revision.
+    """The requested revision is no longer covered by the change log.
 
     Attributes:
-        wanted: the revision that was asked for.
-        oldest: the oldest one that could be served.
+        wanted: The requested revision.
+        oldest: The revision that the error message reports as available.
     """
 
     def __init__(self, wanted: int, oldest: int) -> None:
@@ -35,98 +36,98 @@ class ExpiredRevisionError(Exception):
 
 
 class Collection:
-    """All objects of one resource, whatever API versions show them."""
+    """All objects of one resource, shared by its API versions."""
 
     def __init__(self, name: str) -> None:
         self.name = name
-        self._objects: dict[Key, Stored] = {}
-        self._order: list[Key] = []
+        self._objects: dict[Key, StoredObject] = {}
+        self._sorted_keys: list[Key] = []
         self.log: deque[Change] = deque()
         self.watchers: set[Watcher] = set()
 
     def __len__(self) -> int:
         return len(self._objects)
 
-    def get(self, key: Key) -> Stored | None:
-        """The object's present state."""
+    def get(self, key: Key) -> StoredObject | None:
+        """Return the current state of an object, or None if it does not exist."""
         return self._objects.get(key)
 
-    def items(self, namespace: str | None = None) -> list[Stored]:
-        """The present states by namespace and name; all namespaces when None."""
+    def items(self, namespace: str | None = None) -> list[StoredObject]:
+        """Return the objects of a namespace, or of all namespaces if None, sorted by key."""
         if namespace is None:
-            return [self._objects[key] for key in self._order]
-        start = bisect.bisect_left(self._order, Key(namespace, ""))
-        found = []
-        for index in range(start, len(self._order)):
-            key = self._order[index]
+            return [self._objects[key] for key in self._sorted_keys]
+        start = bisect.bisect_left(self._sorted_keys, Key(namespace, ""))
+        objects = []
+        for index in range(start, len(self._sorted_keys)):
+            key = self._sorted_keys[index]
             if key.namespace != namespace:
                 break
-            found.append(self._objects[key])
-        return found
+            objects.append(self._objects[key])
+        return objects
 
-    def place(self, stored: Stored) -> None:
-        """Put an object in without a commit: how a journal is replayed and how reads gain new defaults."""
+    def upsert(self, stored: StoredObject) -> None:
+        """Insert or replace an object without a commit, for example when replaying the journal."""
         if stored.key not in self._objects:
-            bisect.insort(self._order, stored.key)
+            bisect.insort(self._sorted_keys, stored.key)
         self._objects[stored.key] = stored
 
     def remove(self, key: Key) -> None:
-        """Take an object out without a commit."""
+        """Remove an object without a commit."""
         if self._objects.pop(key, None) is not None:
-            del self._order[bisect.bisect_left(self._order, key)]
+            del self._sorted_keys[bisect.bisect_left(self._sorted_keys, key)]
 
 
 class Store:
-    """The collections, their common revision and their common log."""
+    """All collections, with their shared revision counter and change log."""
 
     def __init__(self, log_size: int = 10_000) -> None:
         self.revision = 1
         self._log_size = log_size
         self._collections: dict[str, Collection] = {}
-        # The order of all changes: which collection's log to shorten when the whole log is full.
+        # The changes of all collections in commit order. It determines which collection's log is trimmed next.
         self._log: deque[Change] = deque()
-        # Watches and snapshots can start at this revision or later.
+        # The oldest revision that watches and snapshots can start from.
         self.oldest = 1
         self.listeners: list[Callable[[Change], None]] = []
 
     @property
     def log_size(self) -> int:
-        """How many changes are kept."""
+        """The maximum number of changes in the log."""
         return self._log_size
 
     @log_size.setter
     def log_size(self, size: int) -> None:
         self._log_size = size
-        self._shorten()
+        self._trim_log()
 
     def collection(self, name: str) -> Collection:
-        """The collection of that name, made at first use."""
-        found = self._collections.get(name)
-        if found is None:
-            found = self._collections[name] = Collection(name)
-        return found
+        """Return a collection by name (`group/plural`), creating it on first use."""
+        collection = self._collections.get(name)
+        if collection is None:
+            collection = self._collections[name] = Collection(name)
+        return collection
 
     def collections(self) -> Iterable[Collection]:
-        """Every collection."""
+        """Return all collections."""
         return self._collections.values()
 
     def put(self, name: str, key: Key, body: JsonObject) -> Change:
-        """Commit a new state of an object; its resourceVersion is set here, in `body` too."""
+        """Commit a new state of an object. This also sets the new resourceVersion in `body`."""
         collection = self.collection(name)
         revision = self.revision + 1
         body["metadata"]["resourceVersion"] = str(revision)
-        stored = Stored.of(key, revision, body)
+        stored = StoredObject.from_body(key, revision, body)
         previous = collection.get(key)
-        collection.place(stored)
+        collection.upsert(stored)
         return self._commit(Change(revision, "MODIFIED" if previous else "ADDED", name, stored, previous))
 
     def delete(self, name: str, key: Key, last: JsonObject | None = None) -> Change:
-        """Commit a removal.
+        """Commit the deletion of an object.
 
         Args:
-            name: the collection.
-            key: which object; it must be there.
-            last: the last state when it is newer than the stored one (the write that dropped the last finalizer).
+            name: The collection name.
+            key: The key of an existing object.
+            last: The final state if it differs from the stored one, as when an update removes the last finalizer.
         """
         collection = self.collection(name)
         previous = collection.get(key)
@@ -136,36 +137,36 @@ class Store:
         body = previous.load() if last is None else last
         body["metadata"]["resourceVersion"] = str(revision)
         collection.remove(key)
-        return self._commit(Change(revision, "DELETED", name, Stored.of(key, revision, body), previous))
+        return self._commit(Change(revision, "DELETED", name, StoredObject.from_body(key, revision, body), previous))
 
     def changes_since(self, name: str, revision: int) -> list[Change]:
-        """The changes of a collection after a revision.
+        """Return the changes to a collection after a revision, oldest first.
 
         Raises:
-            ExpiredRevisionError: when some of them may have left the log.
+            ExpiredRevisionError: The change log no longer covers the revision.
         """
         if revision < self.oldest:
             raise ExpiredRevisionError(revision, self.revision)
         log = self.collection(name).log
-        found = []
+        changes = []
         for change in reversed(log):
             if change.revision <= revision:
                 break
-            found.append(change)
-        found.reverse()
-        return found
+            changes.append(change)
+        changes.reverse()
+        return changes
 
-    def snapshot(self, name: str, revision: int, namespace: str | None = None) -> list[Stored]:
-        """The states of a collection's objects as they were at a revision, in list order.
+    def snapshot(self, name: str, revision: int, namespace: str | None = None) -> list[StoredObject]:
+        """Return the objects of a collection as they were at a revision, sorted by key.
 
         Raises:
-            ExpiredRevisionError: when the log does not reach back that far.
+            ExpiredRevisionError: The change log no longer covers the revision.
         """
         collection = self.collection(name)
         changes = self.changes_since(name, revision)
         if not changes:
             return collection.items(namespace)
-        states: dict[Key, Stored] = {stored.key: stored for stored in collection.items(namespace)}
+        states: dict[Key, StoredObject] = {stored.key: stored for stored in collection.items(namespace)}
         for change in reversed(changes):
             key = change.stored.key
             if namespace is not None and key.namespace != namespace:
@@ -177,54 +178,54 @@ class Store:
         return [states[key] for key in sorted(states)]
 
     def watch(self, name: str, watcher: Watcher) -> None:
-        """Send a collection's further changes to a watcher."""
+        """Send future changes of a collection to a watcher."""
         self.collection(name).watchers.add(watcher)
 
     def unwatch(self, name: str, watcher: Watcher) -> None:
-        """Stop doing so; not being registered is no error."""
+        """Unregister a watcher. Do nothing if it is not registered."""
         self.collection(name).watchers.discard(watcher)
 
     def forget_history(self) -> None:
-        """Empty the log: no older state can be read or watched from. What compaction does to a real server."""
+        """Empty the change log, like an etcd compaction. Older revisions can no longer be read or watched."""
         for collection in self._collections.values():
             collection.log.clear()
         self._log.clear()
         self.oldest = self.revision
 
     def replay(self, change: Change) -> None:
-        """Take up a change that was committed by an earlier process."""
+        """Apply a change from the journal without notifying watchers or listeners."""
         collection = self.collection(change.collection)
         if change.type == "DELETED":
             collection.remove(change.stored.key)
         else:
-            collection.place(change.stored)
+            collection.upsert(change.stored)
         self.revision = change.revision
-        self._remember(collection, change)
+        self._append_to_log(collection, change)
 
     def _commit(self, change: Change) -> Change:
         collection = self.collection(change.collection)
         self.revision = change.revision
-        self._remember(collection, change)
-        # Watchers first: a listener may commit in turn, and watchers must see both in order.
+        self._append_to_log(collection, change)
+        # Notify watchers first. A listener may commit another change, and watchers must see both in order.
         for watcher in collection.watchers:
             watcher.push(change)
         for listener in self.listeners:
             listener(change)
         return change
 
-    def _remember(self, collection: Collection, change: Change) -> None:
+    def _append_to_log(self, collection: Collection, change: Change) -> None:
         collection.log.append(change)
         self._log.append(change)
-        self._shorten()
+        self._trim_log()
 
-    def _shorten(self) -> None:
+    def _trim_log(self) -> None:
         while len(self._log) > self._log_size:
             oldest = self._log.popleft()
             self.collection(oldest.collection).log.popleft()
             self.oldest = oldest.revision
 
-    def everything(self) -> Iterator[tuple[str, Stored]]:
-        """Every object with its collection's name, collection by collection."""
+    def all_objects(self) -> Iterator[tuple[str, StoredObject]]:
+        """Yield (collection name, object) for every stored object."""
         for name, collection in self._collections.items():
             for stored in collection.items():
                 yield name, stored

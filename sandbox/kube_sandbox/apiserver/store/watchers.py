@@ -1,4 +1,4 @@
-"""One consumer of a collection's changes."""
+"""The queue of changes between the store and one watch request."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ if TYPE_CHECKING:
 
 
 class Watcher:
-    """A queue of changes that a watch request drains at its own pace.
+    """A bounded queue of changes for one watch.
 
-    A consumer that falls `limit` changes behind is cut off, as a real server does: it is told to end and its client
-    comes back with its last revision. Bounding the queue keeps a stuck client from holding memory without end.
+    If the consumer falls `limit` changes behind, `overflowed` is set and the watch must end, as in kube-apiserver. The
+    client then resumes from its last revision. The limit keeps a stuck client from using unbounded memory.
     """
 
     def __init__(self, limit: int = 20_000) -> None:
@@ -26,11 +26,11 @@ class Watcher:
 
     @property
     def pending(self) -> bool:
-        """Whether something waits to be taken."""
+        """Whether changes are queued."""
         return bool(self._queue)
 
     def push(self, change: Change) -> None:
-        """Hand over a change. Called by the store, on the loop."""
+        """Queue a change. The store calls this on the event loop."""
         if len(self._queue) >= self._limit:
             self.overflowed = True
         else:
@@ -38,19 +38,19 @@ class Watcher:
         self._wake.set()
 
     def close(self) -> None:
-        """End the watch: whoever waits is woken."""
+        """Close the watcher and wake its consumer."""
         self.closed = True
         self._wake.set()
 
     def take(self) -> list[Change]:
-        """Everything that is waiting, without waiting."""
+        """Remove and return all queued changes without blocking."""
         changes = list(self._queue)
         self._queue.clear()
         self._wake.clear()
         return changes
 
     async def wait(self, seconds: float) -> bool:
-        """Wait for something to take, or for the end; False when the time is over first."""
+        """Wait until a change is queued or the watcher is closed. Return False on timeout."""
         if self._queue or self.overflowed or self.closed:
             return True
         try:

@@ -1,1 +1,1 @@
-"""How requests arrive: HTTP on loopback, and calls from inside the process."""
+"""The transports that deliver requests to the pipeline: an HTTP server and an in-process client."""

@@ -1,4 +1,4 @@
-"""A certificate for loopback. kubectl sends no token over plain HTTP, so a server with users needs TLS."""
+"""A self-signed serving certificate. kubectl sends tokens only over TLS, so authentication requires one."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-_YEARS = 10
-_NAMES = ("localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc")
+_VALIDITY_YEARS = 10
+_DNS_NAMES = ("localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc")
 
 
 class KeyPair(NamedTuple):
-    """A certificate and its key, both PEM."""
+    """A PEM-encoded certificate and private key."""
 
     certificate: bytes
     key: bytes
 
     def context(self) -> ssl.SSLContext:
-        """For a listening socket."""
+        """Return a server-side TLS context that uses this key pair."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        # The ssl module reads key pairs from files only.
+        # The ssl module can only load key pairs from files.
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "pair.pem")
             path.touch(mode=0o600)
@@ -37,18 +37,18 @@ class KeyPair(NamedTuple):
 
 
 def self_signed(host: str) -> KeyPair:
-    """A certificate that is its own authority, for loopback names and one more address or name."""
+    """Create a self-signed CA certificate for localhost, the `kubernetes` Service names and `host`."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "sandbox-apiserver")])
     addresses = {"127.0.0.1", "::1"}
-    names = list(_NAMES)
+    names = list(_DNS_NAMES)
     try:
         addresses.add(str(ipaddress.ip_address(host)))
     except ValueError:
         names += [host] if host else []
-    alternatives: list[x509.GeneralName] = [x509.DNSName(item) for item in dict.fromkeys(names)]
-    alternatives += [x509.IPAddress(ipaddress.ip_address(item)) for item in sorted(addresses)]
-    # The machine's own time, not the sandbox's: it is other programs that check these dates.
+    alt_names: list[x509.GeneralName] = [x509.DNSName(item) for item in dict.fromkeys(names)]
+    alt_names += [x509.IPAddress(ipaddress.ip_address(item)) for item in sorted(addresses)]
+    # Use the system time instead of the sandbox clock, because TLS clients check validity against it.
     now = datetime.now(UTC)
     certificate = (
         x509.CertificateBuilder()
@@ -57,8 +57,8 @@ def self_signed(host: str) -> KeyPair:
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - timedelta(days=1))
-        .not_valid_after(now + timedelta(days=365 * _YEARS))
-        .add_extension(x509.SubjectAlternativeName(alternatives), critical=False)
+        .not_valid_after(now + timedelta(days=365 * _VALIDITY_YEARS))
+        .add_extension(x509.SubjectAlternativeName(alt_names), critical=False)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(
             x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]), critical=False

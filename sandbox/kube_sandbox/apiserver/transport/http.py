@@ -1,4 +1,4 @@
-"""HTTP/1.1 on loopback: aiohttp's low-level server with one handler."""
+"""The HTTP/1.1 transport, built on aiohttp's low-level server."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from urllib.parse import parse_qs
 
 from aiohttp import web
 
-from kube_sandbox.apiserver.presentation.answers import answer
+from kube_sandbox.apimachinery.status import failure
+from kube_sandbox.apiserver.presentation.responses import make_response
 from kube_sandbox.apiserver.request import ApiRequest, ApiResponse
-from kube_sandbox.apiserver.semantics.body import MAX_BYTES, too_large
-from kube_sandbox.listening import authority, listen, stop_accepting
-from kube_sandbox.status import failure
+from kube_sandbox.apiserver.serializer.body import MAX_BYTES, too_large
+from kube_sandbox.net import host_port, listen, stop_accepting
 
 if TYPE_CHECKING:
     import socket
@@ -24,20 +24,20 @@ if TYPE_CHECKING:
     from datetime import datetime
 
 Handler = Callable[[ApiRequest], Awaitable[ApiResponse]]
-# How long a client may take to send a body, and how long an unused connection is kept.
+# Timeouts in seconds for receiving a request body and for idle connections.
 _BODY_TIMEOUT = 30.0
-_KEEPALIVE = 120.0
+_KEEPALIVE_TIMEOUT = 120.0
 
 
 class HttpServer:
-    """Listens and turns HTTP into ApiRequests."""
+    """An HTTP server that converts requests to `ApiRequest` objects and sends the responses."""
 
     def __init__(self, handle: Handler, now: Callable[[], datetime]) -> None:
-        """Prepare a server.
+        """Create a server without starting it.
 
         Args:
-            handle: answers requests.
-            now: the time that replies state; clients go by it.
+            handle: The request handler.
+            now: Returns the time for the Date header, which clients use as the cluster's time.
         """
         self._handle = handle
         self._now = now
@@ -48,10 +48,10 @@ class HttpServer:
         self._host = ""
 
     async def start(self, host: str, port: int, tls: ssl.SSLContext | None = None) -> str:
-        """Listen on an address, over TLS if a context is given; port 0 takes a free one. Returns the URL."""
+        """Start listening, with TLS if a context is given, and return the URL. Port 0 selects a free port."""
         server = web.Server(
             self._serve,
-            keepalive_timeout=_KEEPALIVE,
+            keepalive_timeout=_KEEPALIVE_TIMEOUT,
             handler_cancellation=True,
             access_log=None,
             max_line_size=65536,
@@ -63,11 +63,11 @@ class HttpServer:
         for listener in self._listeners:
             await web.SockSite(self._runner, listener, backlog=1024, ssl_context=tls).start()
         self._host = host
-        self.url = f"{'https' if tls else 'http'}://{authority(self._listeners[0])}"
+        self.url = f"{'https' if tls else 'http'}://{host_port(self._listeners[0])}"
         return self.url
 
     async def stop(self) -> None:
-        """Close the socket and all connections."""
+        """Close the listening sockets and all connections."""
         await stop_accepting(self._listeners)
         for task in list(self._streams):
             task.cancel()
@@ -80,31 +80,32 @@ class HttpServer:
             self._runner = None
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
-        if _from_a_web_page(request.headers) or not self._known_host(request.host):
-            return await self._respond(request, _no_web_pages())
+        if _is_browser_request(request.headers) or not self._is_allowed_host(request.host):
+            return await self._respond(request, _forbidden_response())
         try:
             async with asyncio.timeout(_BODY_TIMEOUT):
-                body = await _body(request)
+                body = await _read_body(request)
         except TimeoutError:
             return web.Response(status=408, text="the request's body did not come in time\n")
         if body is None:
-            return await self._respond(request, _too_large())
+            return await self._respond(request, _too_large_response())
         raw_path, _, raw_query = request.raw_path.partition("?")
         headers: dict[str, str] = {}
-        multi: dict[str, list[str]] = {}
+        multi_headers: dict[str, list[str]] = {}
         for name, value in request.headers.items():
             lower = name.lower()
             headers.setdefault(lower, value)
             if lower.startswith("impersonate-"):
-                multi.setdefault(lower, []).append(value)
+                multi_headers.setdefault(lower, []).append(value)
         query = parse_qs(raw_query, keep_blank_values=True) if raw_query else {}
-        answer = await self._handle(ApiRequest(request.method, raw_path, query, headers, body, multi))
-        return await self._respond(request, answer)
+        api_response = await self._handle(ApiRequest(request.method, raw_path, query, headers, body, multi_headers))
+        return await self._respond(request, api_response)
 
-    def _known_host(self, host: str) -> bool:
-        """Whether a Host header is one that a local client sends.
+    def _is_allowed_host(self, host: str) -> bool:
+        """Return whether a Host header is localhost, the configured host or an IP address.
 
-        A page whose name was made to point at 127.0.0.1 sends that name. Addresses cannot be re-pointed.
+        This prevents DNS rebinding: a web page whose domain resolves to 127.0.0.1 still sends that domain as Host. IP
+        addresses cannot be rebound.
         """
         name = host.rpartition(":")[0] if not host.endswith("]") and ":" in host else host
         name = name.strip("[]").lower()
@@ -116,50 +117,50 @@ class HttpServer:
             return False
         return True
 
-    async def _respond(self, request: web.BaseRequest, answer: ApiResponse) -> web.StreamResponse:
-        if answer.abort:
-            _reset(request)
+    async def _respond(self, request: web.BaseRequest, api_response: ApiResponse) -> web.StreamResponse:
+        if api_response.abort:
+            _abort_connection(request)
             return web.Response(status=500)
-        if answer.stream is not None:
-            return await self._stream(request, answer)
-        response = web.Response(status=answer.status, body=answer.body)
-        response.headers["Content-Type"] = answer.content_type
+        if api_response.stream is not None:
+            return await self._respond_streaming(request, api_response)
+        response = web.Response(status=api_response.status, body=api_response.body)
+        response.headers["Content-Type"] = api_response.content_type
         response.headers["Date"] = format_datetime(self._now(), usegmt=True)
-        for name, value in answer.headers:
+        for name, value in api_response.headers:
             response.headers.add(name, value)
         return response
 
-    async def _stream(self, request: web.BaseRequest, answer: ApiResponse) -> web.StreamResponse:
-        response = web.StreamResponse(status=answer.status)
-        response.headers["Content-Type"] = answer.content_type
+    async def _respond_streaming(self, request: web.BaseRequest, api_response: ApiResponse) -> web.StreamResponse:
+        response = web.StreamResponse(status=api_response.status)
+        response.headers["Content-Type"] = api_response.content_type
         response.headers["Date"] = format_datetime(self._now(), usegmt=True)
-        for name, value in answer.headers:
+        for name, value in api_response.headers:
             response.headers.add(name, value)
         response.enable_chunked_encoding()
-        assert answer.stream is not None
+        assert api_response.stream is not None
         task = asyncio.current_task()
         assert task is not None
         self._streams.add(task)
         try:
             await response.prepare(request)
-            async for chunk in answer.stream:
+            async for chunk in api_response.stream:
                 if chunk:
                     await response.write(chunk)
             await response.write_eof()
         except (ConnectionError, asyncio.CancelledError):
-            # The client has gone, or the server stops: either way nobody reads on.
-            _reset(request)
+            # The client disconnected or the server is stopping.
+            _abort_connection(request)
         finally:
             self._streams.discard(task)
-            close = getattr(answer.stream, "aclose", None)
+            close = getattr(api_response.stream, "aclose", None)
             if close is not None:
                 with contextlib.suppress(RuntimeError):
                     await close()
         return response
 
 
-async def _body(request: web.BaseRequest) -> bytes | None:
-    """The whole body; None when it is larger than any object may be."""
+async def _read_body(request: web.BaseRequest) -> bytes | None:
+    """Read the request body. Return None if it exceeds the size limit."""
     if not request.body_exists:
         return b""
     if request.content_length is not None and request.content_length > 4 * MAX_BYTES:
@@ -175,30 +176,30 @@ async def _body(request: web.BaseRequest) -> bytes | None:
     return b"".join(chunks) if size <= MAX_BYTES else None
 
 
-def _from_a_web_page(headers: Mapping[str, str]) -> bool:
-    """Whether a browser sends this for a page.
+def _is_browser_request(headers: Mapping[str, str]) -> bool:
+    """Return whether a browser sent the request on behalf of a web page.
 
-    A server without users does what anybody on this machine asks, and Pods are processes here: no page that happens to
-    be open in a browser may be among those who ask. Clients that speak WebSocket name the server itself as the origin.
+    Without authentication the server executes any local request, and sandbox Pods run as local processes. A web page
+    must therefore never reach the API. WebSocket clients are allowed because their Origin is the server itself.
     """
     origin = headers.get("Origin")
-    foreign = origin is not None and origin.partition("://")[2] != headers.get("Host", "")
-    return foreign or headers.get("Sec-Fetch-Site", "none") != "none"
+    cross_origin = origin is not None and origin.partition("://")[2] != headers.get("Host", "")
+    return cross_origin or headers.get("Sec-Fetch-Site", "none") != "none"
 
 
-def _no_web_pages() -> ApiResponse:
+def _forbidden_response() -> ApiResponse:
     error = failure(
         403, "Forbidden", "forbidden: this server does not answer web pages or names that it does not know", {}
     )
-    return answer(error.status, error.code)
+    return make_response(error.status, error.code)
 
 
-def _too_large() -> ApiResponse:
+def _too_large_response() -> ApiResponse:
     error = too_large()
-    return answer(error.status, error.code)
+    return make_response(error.status, error.code)
 
 
-def _reset(request: web.BaseRequest) -> None:
+def _abort_connection(request: web.BaseRequest) -> None:
     transport = request.transport
     if transport is not None:
         transport.abort()

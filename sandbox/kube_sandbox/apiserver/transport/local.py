@@ -1,7 +1,7 @@
-"""The client inside the process: the same requests without a socket.
+"""An in-process API client that needs no socket.
 
-Requests go through the whole pipeline, admission, RBAC, faults and write log included, as the user that the client was
-made for. Bodies are encoded and decoded, so nobody can change what the store holds.
+Requests pass through the full pipeline, including RBAC, fault injection, admission and the write log. Bodies are
+serialized, so callers never share objects with the store.
 """
 
 from __future__ import annotations
@@ -12,14 +12,15 @@ from urllib.parse import quote
 import orjson
 
 from kube_sandbox.apiserver.request import ApiRequest, ApiResponse, User
-from kube_sandbox.client import Answer, ApiClient, ConnectionLostError, Query, encode_query
+from kube_sandbox.client import ApiClient, ConnectionLostError, Query, encode_query
+from kube_sandbox.client import ApiResponse as Answer
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 
 class LocalClient(ApiClient):
-    """An ApiClient of a server in this process."""
+    """An `ApiClient` that calls an API server in the same process as a fixed user."""
 
     def __init__(self, handle: Callable[[ApiRequest], Awaitable[ApiResponse]], user: User) -> None:
         self._handle = handle
@@ -27,10 +28,10 @@ class LocalClient(ApiClient):
 
     @property
     def user(self) -> User:
-        """Whom the client acts as."""
+        """The user that the client acts as."""
         return self._user
 
-    def _request(
+    def _build_request(
         self, method: str, path: str, query: Query | None, body: Any, content_type: str, accept: str
     ) -> ApiRequest:
         data = b"" if body is None else body if isinstance(body, bytes) else orjson.dumps(body)
@@ -50,13 +51,12 @@ class LocalClient(ApiClient):
         accept: str = "application/json",
         headers: Mapping[str, str] | None = None,
     ) -> Answer:
-        """Send one request; errors come back as answers.
+        """Send a request and return the response. HTTP error statuses are returned, not raised.
 
         Raises:
-            ConnectionLostError: an injected fault closed the connection: whether the request
-                was carried out is unknown.
+            ConnectionLostError: An injected fault closed the connection. The request may have been executed.
         """
-        request = self._request(method, path, query, body, content_type, accept)
+        request = self._build_request(method, path, query, body, content_type, accept)
         if headers:
             request.headers = {**request.headers, **{key.lower(): value for key, value in headers.items()}}
         response = await self._handle(request)
@@ -68,11 +68,11 @@ class LocalClient(ApiClient):
         return Answer(response.status, tuple(response.headers), data)
 
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
-        response = await self._handle(self._request("GET", path, query, None, "", "application/json"))
+        response = await self._handle(self._build_request("GET", path, query, None, "", "application/json"))
         if response.abort:
             raise ConnectionLostError(f"GET {path}: the connection was closed before the answer")
         if response.stream is None:
-            self.raise_for(Answer(response.status, tuple(response.headers), response.body))
+            self.raise_api_error(Answer(response.status, tuple(response.headers), response.body))
         stream = response.stream
         try:
             async for chunk in stream:

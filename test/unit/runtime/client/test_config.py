@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from homelab_autoscaler.runtime import ClientConfig, ConfigError, load_config
-from homelab_autoscaler.runtime import config as config_module
+from homelab_autoscaler.runtime.client import config as config_module
 
 
 def kubeconfig(**user):

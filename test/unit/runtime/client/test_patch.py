@@ -2,7 +2,7 @@
 
 import pytest
 
-from homelab_autoscaler.runtime.patch import merge
+from homelab_autoscaler.runtime.client.patch import merge
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,9 @@ import pytest
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import ObjectMeta, OwnerReference
 from homelab_autoscaler.runtime import Request
-from homelab_autoscaler.runtime import predicate as p
-from homelab_autoscaler.runtime.event import CreateEvent, DeleteEvent, UpdateEvent
-from homelab_autoscaler.runtime.handler import enqueue_owner, enqueue_self
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.controller import predicate as p
+from homelab_autoscaler.runtime.controller.handler import enqueue_owner, enqueue_self
 
 
 def node(name="n", generation=1, version="1", uid="u", **metadata):

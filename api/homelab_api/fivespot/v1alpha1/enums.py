@@ -1,0 +1,112 @@
+"""Enums of ScheduledMachine: phases, modes, condition types and reasons.
+
+Reasons are part of the API, because users alert on them. Each new reason needs a page in docs/reasons.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from homelab_api.polarity import ConditionType, Polarity
+
+
+class MachinePhase(StrEnum):
+    """Phase of a ScheduledMachine. It is informational and never used for decisions."""
+
+    PENDING = "Pending"
+    """A window is open and the machine is being requested."""
+    ACTIVE = "Active"
+    """A window is open and the machine is running or starting."""
+    SHUTTING_DOWN = "ShuttingDown"
+    """The machine is in its grace period, or is being drained or removed."""
+    INACTIVE = "Inactive"
+    """No window is open, or a window is open but the machine is not requested."""
+    DISABLED = "Disabled"
+    """The schedule is disabled."""
+    TERMINATED = "Terminated"
+    """The kill switch is on."""
+    EMERGENCY_REMOVE = "EmergencyRemove"
+    """The machine is being reclaimed or has been reclaimed by its owner."""
+    ERROR = "Error"
+    """The schedule cannot be followed until a user fixes a problem."""
+
+
+class Mode(StrEnum):
+    """What an open window means for a slot."""
+
+    ALWAYS = "Always"
+    """The schedule claims the machine while the window is open."""
+    ON_DEMAND = "OnDemand"
+    """The window only allows the autoscaler and users to claim the machine."""
+
+
+class MachineCondition(ConditionType):
+    """Condition types of a ScheduledMachine."""
+
+    READY = "Ready", Polarity.NEUTRAL
+    """The schedule is active and the machine is ready."""
+    SCHEDULED = "Scheduled", Polarity.NEUTRAL
+    """The schedule allows the machine to be in the cluster now."""
+    SPEC_VALID = "SpecValid", Polarity.PROBLEM_UNLESS_TRUE
+    """The spec is valid."""
+    MACHINE_READY = "MachineReady", Polarity.NOTICE_UNLESS_TRUE
+    """The machine is ready. Otherwise, the reason explains why not."""
+    NODE_TAINTED = "NodeTainted", Polarity.NOTICE_UNLESS_TRUE
+    """The taints in `spec.nodeTaints` are applied to the node."""
+
+
+class MachineReason(StrEnum):
+    """Reasons used in the conditions and events of a ScheduledMachine."""
+
+    # Scheduled condition
+    WINDOW_OPEN = "WindowOpen"
+    OUTSIDE_WINDOW = "OutsideWindow"
+    EXCEPTION_DAY = "ExceptionDay"
+    SCHEDULE_DISABLED = "ScheduleDisabled"
+    RECLAIM_DISABLED_SCHEDULE = "EmergencyReclaimDisabledSchedule"
+    ENDED_BY_HAND = "EndedByHand"
+    WAITING_FOR_CLAIMS = "WaitingForClaims"
+    HELD_BY_HAND = "HeldByHand"
+    RETURN_SPACED = "ReturnSpaced"
+    KILL_SWITCH = "KillSwitch"
+    OVERRIDDEN = "Overridden"
+
+    # Phase changes and other events
+    SCHEDULE_ACTIVE = "ScheduleActive"
+    SCHEDULE_INACTIVE = "ScheduleInactive"
+    MACHINE_CREATED = "MachineCreated"
+    MACHINE_CREATION_FAILED = "MachineCreationFailed"
+    GRACE_PERIOD_ACTIVE = "GracePeriodActive"
+    MACHINE_DELETION_FAILED = "MachineDeletionFailed"
+    KILL_SWITCH_ACTIVATED = "KillSwitchActivated"
+    DELETED = "Deleted"
+    EMERGENCY_RECLAIM = "EmergencyReclaim"
+    WINDOW_CLOSES = "WindowCloses"
+
+    # SpecValid condition and errors
+    VALID = "Valid"
+    INVALID_SPEC = "InvalidSpec"
+    BACKEND_NOT_INSTALLED = "BackendNotInstalled"
+    KIND_NOT_SERVED = "KindNotServed"
+    ANOTHER_CONTROLLER = "AnotherController"
+    FOREIGN_OBJECT = "ForeignObject"
+
+    # MachineReady condition
+    MACHINE_READY = "MachineReady"
+    MACHINE_NOT_READY = "MachineNotReady"
+    NO_MACHINE = "NoMachine"
+    SLOT_PAUSED = "SlotPaused"
+    SLOT_EXHAUSTED = "SlotExhausted"
+    SLOT_BUSY = "SlotBusy"
+    SLOT_INVALID = "SlotInvalid"
+    SLOT_NOT_FOUND = "SlotNotFound"
+    SLOT_TAKEN = "SlotTaken"
+    DELETION_STUCK = "DeletionStuck"
+    WORKLOAD_CLUSTER = "WorkloadCluster"
+
+    # NodeTainted condition
+    APPLIED = "Applied"
+    NODE_NOT_READY = "NodeNotReady"
+    PATCH_FAILED = "PatchFailed"
+    NO_NODE_YET = "NoNodeYet"
+    TAINT_OWNERSHIP_CONFLICT = "TaintOwnershipConflict"

@@ -1,0 +1,224 @@
+"""Enums of v2alpha1: phases, claim sources, power states, condition types and reasons.
+
+Reasons are part of the API, because users alert on them. Each new reason needs a page in docs/reasons.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from homelab_api.polarity import ConditionType, Polarity
+
+
+class ClaimPhase(StrEnum):
+    """Phase of a NodeClaim. An empty phase means pending."""
+
+    PENDING = "pending"
+    """The claim has no startup Job yet. It can only be cancelled in this phase."""
+    BOOTING = "booting"
+    """The startup Job exists and power-on was requested. A startup is never interrupted, only undone by a shutdown."""
+    READY = "ready"
+    """The machine is on, has joined the cluster and can accept pods."""
+    FAILED = "failed"
+    """The attempt did not produce a usable machine. This phase is final."""
+    COMPLETED = "completed"
+    """The claim ended after its machine became available, or was deleted, and the machine was powered off. Final."""
+
+    @property
+    def active(self) -> bool:
+        """Whether the phase is pending, booting or ready. An active claim owns its slot."""
+        return self in _ACTIVE_PHASES
+
+    @property
+    def terminal(self) -> bool:
+        """Whether the phase is failed or completed."""
+        return self not in _ACTIVE_PHASES
+
+
+_ACTIVE_PHASES = frozenset({ClaimPhase.PENDING, ClaimPhase.BOOTING, ClaimPhase.READY})
+
+
+class Call(StrEnum):
+    """Source of a NodeClaim."""
+
+    INCREASE_SIZE = "IncreaseSize"
+    """Cluster Autoscaler, through the gRPC provider."""
+    MANUAL = "Manual"
+    """A user."""
+    SCHEDULE = "Schedule"
+    """A ScheduledMachine whose window is open."""
+    ADOPT = "Adopt"
+    """The operator, for a machine that was already on when its slot was first seen."""
+
+
+class SlotPhase(StrEnum):
+    """Phase of a slot. It is informational and never used for decisions."""
+
+    OFF = "off"
+    """The slot is free: the machine is not requested and there is no sign that it is on."""
+    PENDING = "pending"
+    """The machine is requested, but its startup has not begun."""
+    BOOTING = "booting"
+    """The machine is requested, but cannot accept pods yet or any more."""
+    READY = "ready"
+    """The machine can accept pods."""
+    DRAINING = "draining"
+    """The machine is not requested, but is on or not confirmed to be off."""
+    RECLAIMED = "reclaimed"
+    """The machine's owner has reclaimed it."""
+
+
+class PowerState(StrEnum):
+    """Observed power state, derived from the node's Ready condition."""
+
+    ON = "on"
+    """The node's Ready condition is True."""
+    OFF = "off"
+    """The node is not Ready or does not exist. The machine may still be running. See the Observed condition."""
+
+
+class ReclaimPhase(StrEnum):
+    """Phase of a NodeReclaim."""
+
+    EJECTING = "Ejecting"
+    """Power Jobs are being stopped, pods deleted and claims ended."""
+    HELD = "Held"
+    """The machine is out of the cluster and available to its owner."""
+    RETURNING = "Returning"
+    """The owner has returned the machine, and it is rejoining the pool."""
+
+
+class ReclaimSource(StrEnum):
+    """What triggered a reclaim."""
+
+    AGENT = "Agent"
+    """The agent on the machine found a matching process."""
+    MANUAL = "Manual"
+    """A user created the NodeReclaim."""
+    POWER_BUTTON = "PowerButton"
+    """The owner powered the machine on manually."""
+
+
+class GroupHealth(StrEnum):
+    """Health of a pool."""
+
+    HEALTHY = "healthy"
+    """Every requested machine is ready or starting."""
+    DEGRADED = "degraded"
+    """Some startups failed."""
+    OFFLINE = "offline"
+    """Startups failed and no machine is ready."""
+    UNKNOWN = "unknown"
+    """The pool has no slots or has not been reconciled yet."""
+
+
+class Reason(StrEnum):
+    """Values of a claim's `status.reason`, which explains its phase."""
+
+    STARTUP_JOB_CREATED = "StartupJobCreated"
+    MACHINE_READY = "MachineReady"
+    MACHINE_ADOPTED = "MachineAdopted"
+
+    DEADLINE_EXCEEDED = "DeadlineExceeded"
+    ATTEMPT_LIMIT_EXCEEDED = "AttemptLimitExceeded"
+    STARTUP_JOB_FAILED = "StartupJobFailed"
+    STARTUP_JOB_TIMEOUT = "StartupJobTimeout"
+    READINESS_GATE_TIMEOUT = "ReadinessGateTimeout"
+    STUCK_TRANSITION = "StuckTransition"
+    INVALID_SLOT = "InvalidSlot"
+    SLOT_LOCKED = "SlotLocked"
+    MACHINE_GONE = "MachineGone"
+    SUPERSEDED = "Superseded"
+    SLOT_DELETED = "SlotDeleted"
+    EMERGENCY_RECLAIM = "EmergencyReclaim"
+
+    NODE_DELETED = "NodeDeleted"
+    CANCELLED_BY_DECREASE = "CancelledByDecreaseTargetSize"
+    DELETED_BY_HAND = "DeletedByHand"
+    SCHEDULE_ENDED = "ScheduleEnded"
+    EXPIRED = "Expired"
+    ABANDONED = "Abandoned"
+
+
+STARTUP_FAILURE_REASONS = frozenset(
+    {
+        Reason.STARTUP_JOB_FAILED,
+        Reason.STARTUP_JOB_TIMEOUT,
+        Reason.READINESS_GATE_TIMEOUT,
+        Reason.DEADLINE_EXCEEDED,
+        Reason.STUCK_TRANSITION,
+    }
+)
+"""Reasons that increase the count of consecutive failed startups. All other reasons leave it unchanged."""
+
+
+class ClaimCondition(ConditionType):
+    """Condition types of a NodeClaim."""
+
+    READY = "Ready", Polarity.NEUTRAL
+    MACHINE_COMMITTED = "MachineCommitted", Polarity.NEUTRAL
+    MACHINE_OBSERVED_OFF = "MachineObservedOff", Polarity.NEUTRAL, "MachineSilent"
+    NO_DEADLINE = "NoDeadline", Polarity.NOTICE_IF_TRUE
+    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
+    POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
+    NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
+    PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
+    LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
+    """Why the last Job failed, as reported by its power driver or by Kubernetes."""
+    JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
+
+
+class SlotCondition(ConditionType):
+    """Condition types of a Node (slot). All are informational."""
+
+    OBSERVED = "Observed", Polarity.NEUTRAL
+    USABLE = "Usable", Polarity.NEUTRAL
+    AUTOSCALER = "Autoscaler", Polarity.NEUTRAL
+    UNKNOWN_GROUP = "UnknownGroup", Polarity.PROBLEM_IF_TRUE
+    INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
+    EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE
+    POWER_OWED = "PowerOwed", Polarity.PROBLEM_IF_TRUE
+    JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
+    """Why the last Job failed, as reported by its power driver or by Kubernetes."""
+    JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
+    POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
+    POWER_FLAPPING = "PowerFlapping", Polarity.PROBLEM_IF_TRUE
+    POWER = "Power", Polarity.NEUTRAL
+    POWER_MISMATCH = "PowerMismatch", Polarity.PROBLEM_IF_TRUE
+    NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
+    PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
+    KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
+    DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonRefused"
+    LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
+    ANNOTATION_UNREADABLE = "AnnotationUnreadable", Polarity.PROBLEM_IF_TRUE
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    WRONG_MACHINE = "WrongMachine", Polarity.PROBLEM_IF_TRUE
+    SHARED_MACHINE_ID = "SharedMachineId", Polarity.NOTICE_IF_TRUE, "AgentMayErr"
+    SHARED_PROVIDER_ID = "SharedProviderId", Polarity.PROBLEM_IF_TRUE
+    CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
+    TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
+
+
+class GroupCondition(ConditionType):
+    """Condition types of a Group."""
+
+    READY = "Ready", Polarity.NEUTRAL
+    POOL_SUSPECT = "PoolSuspect", Polarity.PROBLEM_IF_TRUE
+    REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
+    NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE
+    STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE
+    AUTOSCALER_CONNECTED = "AutoscalerConnected", Polarity.NEUTRAL
+    FROZEN = "Frozen", Polarity.NOTICE_IF_TRUE, "FreezeUnreadable", "NewerSchema"
+
+
+class ReclaimCondition(ConditionType):
+    """Condition types of a NodeReclaim."""
+
+    JOBS_STOPPED = "JobsStopped", Polarity.NEUTRAL
+    CORDONED = "Cordoned", Polarity.NEUTRAL
+    PODS_GONE = "PodsGone", Polarity.NEUTRAL
+    LEFT_CLUSTER = "LeftCluster", Polarity.NOTICE_UNLESS_TRUE, "JobCannotStart", "GivenUp"

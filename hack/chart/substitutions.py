@@ -1,0 +1,204 @@
+"""Inserts Helm values into the manifests from config/. The replaced content becomes the value's default."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from chart.template import Block, ExtraEntries, InAction, Inline
+from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
+from homelab_autoscaler.install.autoscaler import AUTOSCALER, FIRST_MINOR_VERSION
+from homelab_autoscaler.install.roles import AGENT, MANAGER, POOLS_NAMESPACE
+
+if TYPE_CHECKING:
+    from chart.sources import Manifest
+
+
+def _include(helper: str) -> str:
+    return f'include "homelab-autoscaler.{helper}" .'
+
+
+def _include_quoted(helper: str) -> Inline:
+    return Inline(f"{_include(helper)} | quote")
+
+
+_POD = "spec template spec"
+_CONTAINER = f"{_POD} containers 0"
+_RESOURCE_POLICY = "metadata annotations helm.sh/resource-policy"
+_NAME_LABEL = '"app.kubernetes.io/name":"%s"'
+
+
+def _labels_with(value: str) -> dict[str, ExtraEntries]:
+    """Replace the common labels with their merge with `value`, so that no key is written twice."""
+    return {
+        "metadata labels common": ExtraEntries(
+            f"merge (dict) ({value} | default dict) ({_include('labels')} | fromYaml)"
+        )
+    }
+
+
+def _workload_substitutions(prefix: str, image: str = "image") -> dict[str, Any]:
+    labels = f"merge (dict) (.Values.{prefix}podLabels | default dict) (.Values.commonLabels | default dict)"
+    return {
+        "spec template metadata labels +": ExtraEntries(labels),
+        "spec template metadata annotations": Block(f".Values.{prefix}podAnnotations"),
+        f"{_POD} imagePullSecrets": Block(".Values.imagePullSecrets"),
+        **{f"{_POD} {key}": Block(f".Values.{prefix}{key}") for key in ("nodeSelector", "tolerations", "affinity")},
+        f"{_POD} priorityClassName": Inline(f".Values.{prefix}priorityClassName | quote"),
+        f"{_CONTAINER} image": _include_quoted(image),
+        f"{_CONTAINER} imagePullPolicy": InAction(f"with .Values.{image}.pullPolicy", Inline(".")),
+        f"{_CONTAINER} args +": ExtraEntries(f".Values.{prefix}extraArgs"),
+        f"{_CONTAINER} resources": Block(f".Values.{prefix}resources"),
+    }
+
+
+SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
+    ("Deployment", MANAGER): {
+        **_workload_substitutions(""),
+        f"spec template metadata labels {LABEL_MANAGER}": InAction("if .Values.nameOverride", "true"),
+        # The default anti-affinity selects replicas by their name label, which nameOverride changes.
+        f"{_POD} affinity": Block(
+            f".Values.affinity | default dict | toJson | replace `{_NAME_LABEL % MANAGER}` "
+            f"(printf `{_NAME_LABEL}` ({_include('name')})) | fromJson"
+        ),
+        "spec replicas": Inline(_include("replicas")),
+        f"{_POD} serviceAccountName": _include_quoted("serviceAccountName"),
+        f"{_POD} securityContext": Block(".Values.podSecurityContext"),
+        f"{_POD} topologySpreadConstraints": Block(".Values.topologySpreadConstraints"),
+        f"{_POD} volumes +": ExtraEntries(".Values.extraVolumes"),
+        f"{_CONTAINER} securityContext": Block(".Values.securityContext"),
+        f"{_CONTAINER} env +": ExtraEntries(".Values.extraEnv"),
+        f"{_CONTAINER} volumeMounts +": ExtraEntries(".Values.extraVolumeMounts"),
+    },
+    ("DaemonSet", AGENT): _workload_substitutions("agent."),
+    ("Deployment", AUTOSCALER): {
+        f"{_CONTAINER} args -1": InAction("range .Values.clusterAutoscaler.startupTaints", "--startup-taint={{ . }}"),
+        **_workload_substitutions("clusterAutoscaler.", "clusterAutoscaler.image"),
+    },
+    ("ServiceAccount", MANAGER): {
+        "metadata name": _include_quoted("serviceAccountName"),
+        "metadata annotations": Block(".Values.serviceAccount.annotations"),
+    },
+    # Power driver Jobs use the operator's image.
+    ("ServiceAccount", f"{MANAGER}-job"): {"imagePullSecrets": Block(".Values.imagePullSecrets")},
+    ("CustomResourceDefinition", "*"): {_RESOURCE_POLICY: InAction("if .Values.crds.keep", "keep")},
+    ("Namespace", POOLS_NAMESPACE): {_RESOURCE_POLICY: "keep"},
+    ("ValidatingAdmissionPolicyBinding", f"{MANAGER}-wake-image"): {"spec paramRef name": _include_quoted("fullname")},
+    # The operator and `doctor` look it up by this fixed name.
+    ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},
+    ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobsReach")},
+    ("NetworkPolicy", f"{MANAGER}-metrics"): {"spec ingress 0 from": Block(".Values.networkPolicy.metricsFrom")},
+    ("ServiceMonitor", MANAGER): {
+        **_labels_with(".Values.serviceMonitor.additionalLabels"),
+        "spec endpoints 0 interval": Inline(".Values.serviceMonitor.interval | quote"),
+    },
+    ("PrometheusRule", MANAGER): _labels_with(".Values.prometheusRule.additionalLabels"),
+    ("ConfigMap", f"{MANAGER}-dashboard"): {
+        "metadata namespace": Inline("default .Release.Namespace .Values.dashboard.namespace | quote"),
+        "metadata annotations": Block(".Values.dashboard.annotations"),
+    },
+}
+"""Maps `(kind, name)` to the template for each field path. Paths are space-separated, and `+` appends an entry."""
+
+_CONDITIONS = {
+    ("CustomResourceDefinition", "*"): ".Values.crds.enabled",
+    ("Namespace", POOLS_NAMESPACE): ".Values.pools.createNamespace",
+    ("NetworkPolicy", "*"): ".Values.networkPolicy.enabled",
+    ("ServiceAccount", MANAGER): ".Values.serviceAccount.create",
+    **{(kind, "*"): ".Values.rbac.create" for kind in ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")},
+}
+_INDEPENDENT_CONDITIONS = {
+    "PodDisruptionBudget": "or .Values.podDisruptionBudget.enabled .Values.highAvailability.enabled",
+    "PrometheusRule": ".Values.prometheusRule.enabled",
+}
+"""Kinds that can be enabled independently of the rest of their component."""
+_TEXT_REPLACEMENTS = {
+    "{{": '{{ "{{" }}',  # Escapes the templates of Prometheus and Grafana.
+    f"{DEFAULT_NAMESPACE}:{MANAGER}": "{{ .Release.Namespace }}:{{ " + _include("serviceAccountName") + " }}",
+    DEFAULT_NAMESPACE: "{{ .Release.Namespace }}",
+    POOLS_NAMESPACE: "{{ .Values.pools.namespace }}",
+    f"{MANAGER}-notify": "{{ .Values.notify.secretName }}",
+    "--notify-format=json": "--notify-format={{ .Values.notify.format }}",
+}
+"""Substrings to replace in every string, in this order."""
+
+
+def substitute_values(manifests: list[Manifest]) -> dict[str, Any]:
+    """Convert the manifests to templates in place, and return the replaced content, keyed by value path."""
+    # Helm stores the release in this namespace, so it must exist before the install.
+    manifests[:] = [entry for entry in manifests if (entry.kind, entry.name) != ("Namespace", DEFAULT_NAMESPACE)]
+    defaults: dict[str, Any] = {}
+    for manifest in manifests:
+        replacements = _TEXT_REPLACEMENTS | (
+            {POOLS_NAMESPACE: "{{ $pools }}"} if manifest.part == "further-pools" else {}
+        )
+        _template_names(manifest)
+        manifest.body["metadata"].setdefault("labels", {})["common"] = ExtraEntries(f"{_include('labels')} | fromYaml")
+        original, manifest.body = manifest.body, _replace_text(manifest.body, replacements)
+        if manifest.part == "wake-on-lan":
+            # The privileged pools' namespace is kept after an uninstall, so the policies that protect it must be kept
+            # too.
+            _set_path(manifest.body, _RESOURCE_POLICY, "keep")
+        if manifest.kind in _INDEPENDENT_CONDITIONS:
+            manifest.actions = [f"if {_INDEPENDENT_CONDITIONS[manifest.kind]}"]
+        for key in ((manifest.kind, "*"), (manifest.kind, manifest.name)):
+            if key in _CONDITIONS:
+                manifest.actions.append(f"if {_CONDITIONS[key]}")
+            for path, value in SUBSTITUTIONS.get(key, {}).items():
+                _set_path(manifest.body, path, value)
+                previous = _set_path(original, path, value)
+                if previous is not None and isinstance(value, Block | Inline):
+                    defaults[value.pipeline.split()[0].removeprefix(".Values.")] = previous
+        if (manifest.kind, manifest.name) == ("ClusterRole", AUTOSCALER):
+            manifest.body["rules"] = [_conditional_on_version(rule) for rule in manifest.body["rules"]]
+    return defaults
+
+
+def _replace_text(value: Any, replacements: dict[str, str], key: str = "") -> Any:
+    match value:
+        case dict():
+            return {name: _replace_text(entry, replacements, name) for name, entry in value.items()}
+        case list():
+            return [_replace_text(entry, replacements) for entry in value]
+        case InAction(action, inner, otherwise):
+            return InAction(action, _replace_text(inner, replacements), _replace_text(otherwise, replacements))
+        case str() if (key, value) == ("app.kubernetes.io/name", MANAGER):
+            return _include_quoted("name")
+        case str():
+            for old_text, replacement in replacements.items():
+                value = value.replace(old_text, replacement)
+    return value
+
+
+def _template_names(manifest: Manifest) -> None:
+    body = manifest.body
+    name_fields = [(body["metadata"], "fullname"), (body.get("roleRef", {}), "fullname")]
+    for parent, helper in (*name_fields, *((subject, "serviceAccountName") for subject in body.get("subjects", ()))):
+        if parent.get("name") == MANAGER:
+            parent["name"] = _include_quoted(helper)
+
+
+def _set_path(parent: Any, path: str, value: Any) -> Any:
+    """Set the value at a space-separated path, and return the previous value."""
+    *steps, last = path.split()
+    for step in steps:
+        parent = parent[int(step)] if isinstance(parent, list) else parent.setdefault(step, {})
+    if isinstance(parent, dict):
+        previous, parent[last] = parent.get(last), value
+    elif last == "+":
+        previous = None
+        parent.append(value)
+    else:
+        previous, parent[int(last)] = parent[int(last)], value
+    return previous
+
+
+def _conditional_on_version(rule: dict[str, Any]) -> Any:
+    """Make an RBAC rule's resources conditional on the Cluster Autoscaler version that needs them."""
+
+    def from_minor(minor: int, value: Any) -> InAction:
+        return InAction(f"if ge ({_include('clusterAutoscaler.minor')} | int) {minor}", value)
+
+    minors = {name: FIRST_MINOR_VERSION.get(name, 0) for name in rule["resources"]}
+    first = min(minors.values())
+    rule = rule | {"resources": [from_minor(minor, name) if minor > first else name for name, minor in minors.items()]}
+    return from_minor(first, rule) if first else rule

@@ -1,0 +1,345 @@
+"""Write the status of NodeClaims and publish their events. No other module writes that status.
+
+Every write is a merge patch that requires the resourceVersion on which the decision was based. If the claim has changed
+since, the write fails with a conflict and the caller reconciles again.
+
+An illegal transition never reaches the API server. A transition's event is published only after its write succeeds. A
+crash in between loses the event, so conditions are the durable record.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, Literal
+
+from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
+from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.transitions import check_transition
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from datetime import datetime
+
+    from homelab_api.meta import Condition, JsonObject
+    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1.energy import ClaimEnergy
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder
+    from homelab_autoscaler.settings import Settings
+
+_MAX_TRIES: Final = 5
+
+
+class ClaimStatusWriter:
+    """Writes the phase, conditions and counters of claims.
+
+    Args:
+        energy_used: Returns the energy used for a claim up to a given time. It is stored when the claim finishes.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        recorder: EventRecorder,
+        clock: Clock,
+        energy_used: Callable[[NodeClaim, datetime], ClaimEnergy | None],
+    ) -> None:
+        self._energy_used = energy_used
+        self._client = client
+        self._events = recorder
+        self._clock = clock
+
+    def set_attempt(self, claim: NodeClaim, attempt: int) -> NodeClaim:
+        """Set the claim's attempt number, unless it already has one."""
+        if claim.status.attempt:
+            return claim
+        updated = self._write(claim, {"attempt": attempt}, ())
+        publish_created_event(self._events, updated)
+        return updated
+
+    def transition(
+        self,
+        claim: NodeClaim,
+        to: ClaimPhase,
+        reason: Reason,
+        message: str = "",
+        *,
+        conditions: Iterable[Condition] = (),
+        **fields: str | int | bool | None,
+    ) -> NodeClaim:
+        """Move the claim to a phase. Do nothing if it already has that phase and reason.
+
+        Args:
+            claim: The claim as read. The write requires its resourceVersion.
+            to: The new phase.
+            reason: A reason that is legal for this transition.
+            message: A message for users.
+            conditions: Additional conditions to set in the same patch.
+            **fields: Additional status fields to set in the same patch, by their JSON names.
+
+        Raises:
+            IllegalTransitionError: The transition is not allowed. Nothing is written.
+            ConflictError: The claim has changed since it was read. Nothing is written.
+        """
+        if claim.status.phase is to and claim.status.reason is reason:
+            return claim
+        check_transition(claim.name, claim.phase, to, reason)
+        now = self._clock.now()
+        status: JsonObject = {"phase": to.value, "reason": reason.value, "message": sanitize_message(message), **fields}
+        if to is ClaimPhase.BOOTING and claim.status.started_at is None:
+            status["startedAt"] = format_time(now)
+        if to is ClaimPhase.READY:
+            status["readyAt"] = format_time(now)
+        if to.terminal:
+            status["finishedAt"] = format_time(now)
+            if (energy := self._energy_used(claim, now)) is not None:
+                status["energy"] = energy.to_json()
+        ready = new_condition(ClaimCondition.READY, to is ClaimPhase.READY, reason, message)
+        cleared = cleared_wait_conditions(claim) if not to.terminal else []
+        # Clearing the deadline below increments the generation. Include that in observedGeneration now.
+        spec_writes = int(to is ClaimPhase.READY and claim.spec.deadline_at is not None)
+        updated = self._write(claim, status, [ready, *cleared, *conditions], spec_writes=spec_writes)
+        publish_transition_event(self._events, updated)
+        return self.clear_deadline(updated) if to is ClaimPhase.READY else updated
+
+    def fail(self, claim: NodeClaim, reason: Reason, message: str) -> NodeClaim:
+        """Move the claim to the failed phase."""
+        return self.transition(claim, ClaimPhase.FAILED, reason, message)
+
+    def clear_deadline(self, claim: NodeClaim) -> NodeClaim:
+        """Remove the deadline from a ready claim.
+
+        This is the second write of the transition to ready. The claim controller repeats it after a crash.
+        """
+        if claim.spec.deadline_at is None:
+            return claim
+        patch = MergePatch(
+            {"metadata": {"resourceVersion": claim.metadata.resource_version}, "spec": {"deadlineAt": None}}
+        )
+        return self._client.patch(NodeClaim, claim.name, claim.namespace, patch)
+
+    def extend_deadline(self, claim: NodeClaim, slot: Node, settings: Settings) -> None:
+        """Keep the deadline of a throttled startup about one boot window in the future.
+
+        The new deadline includes a margin, so that a write is needed only every few minutes.
+
+        Raises:
+            ConflictError: The claim has changed since it was read.
+        """
+        now, window = self._clock.now(), boot_window(claim, slot, settings)
+        deadline = claim.spec.deadline_at
+        if deadline is None or deadline >= now + window - timedelta(seconds=settings.deadline_slack):
+            return
+        new_deadline = format_time((now + window + timedelta(seconds=settings.idle_resync)).replace(microsecond=0))
+        metadata = {"resourceVersion": claim.metadata.resource_version}
+        patch = MergePatch({"metadata": metadata, "spec": {"deadlineAt": new_deadline}})
+        self._client.patch(NodeClaim, claim.name, claim.namespace, patch)
+
+    def set_conditions(self, claim: NodeClaim, *changes: Condition) -> NodeClaim:
+        """Merge conditions into the status. Nothing is written if they are unchanged."""
+        publish_condition_warnings(self._events, claim, changes)
+        return self._write(claim, {}, changes)
+
+    def record_commit(
+        self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None
+    ) -> NodeClaim:
+        """Set the MachineCommitted condition, and `startedAt` if it is not set yet.
+
+        Args:
+            claim: The claim as read.
+            message: The message of the condition.
+            power_requested: A startup Job was unsuspended. `powerRequestedAt` records the first time only.
+            at: When another process unsuspended the Job. None means now.
+        """
+        now = format_time(self._clock.now())
+        fields: JsonObject = {} if claim.status.started_at else {"startedAt": now}
+        if power_requested and claim.status.power_requested_at is None:
+            requested_at = max(at, claim.status.started_at or at) if at is not None else None
+            fields["powerRequestedAt"] = format_time(requested_at) if requested_at is not None else now
+        return self._write(
+            claim, fields, [new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)]
+        )
+
+    def reset_startup(self, claim: NodeClaim, message: str) -> None:
+        """Record that the startup Job was removed before it ran, so that the startup can be retried.
+
+        The claim stays in the booting phase, because phases never go backwards. `awaits_startup_retry` recognizes this
+        state. A claim that is no longer booting is left unchanged.
+        """
+        for _ in range(_MAX_TRIES):
+            try:
+                current = self._client.get(NodeClaim, claim.name, claim.namespace)
+            except NotFoundError:
+                return
+            if current.uid != claim.uid or current.phase is not ClaimPhase.BOOTING:
+                return
+            change = new_condition(ClaimCondition.MACHINE_COMMITTED, False, "PowerNotRequested", message)
+            existing = current.condition(ClaimCondition.MACHINE_COMMITTED)
+            fields: JsonObject = dict.fromkeys(("jobName", "startedAt", "powerRequestedAt"))
+            try:
+                self._write(current, fields, [change] if existing is not None else [])
+            except ConflictError:
+                continue
+            return
+
+    def record_startup_retry(self, claim: NodeClaim, job_name: str, node_name: str) -> NodeClaim:
+        """Record the Job of a retried startup."""
+        now = format_time(self._clock.now())
+        return self._write(claim, {"jobName": job_name, "nodeName": node_name, "startedAt": now}, ())
+
+    def record_shutdown_attempt(self, claim: NodeClaim, attempt: int, job_name: str) -> NodeClaim:
+        """Record a shutdown attempt and its Job name in one write. Call this before creating the Job.
+
+        The same write clears the conditions that reported why the shutdown was blocked.
+        """
+        cleared = [
+            new_condition(condition_type, False, "ShutdownResumed", f"Job {job_name} is to switch the machine off")
+            for condition_type in (ClaimCondition.NEEDS_HUMAN, ClaimCondition.PROTECTED)
+            if is_condition_true(claim, condition_type)
+        ]
+        cleared += cleared_wait_conditions(claim)
+        return self._write(
+            claim,
+            {
+                "shutdownAttempts": attempt,
+                "lastShutdownAttemptAt": format_time(self._clock.now()),
+                "shutdownJobName": job_name,
+            },
+            cleared,
+        )
+
+    def revert_shutdown_attempt(self, claim: NodeClaim, job_name: str) -> None:
+        """Undo a recorded shutdown attempt whose Job was deleted while it was still suspended."""
+        try:
+            current = self._client.get(NodeClaim, claim.name, claim.namespace)
+        except NotFoundError:
+            return
+        if current.uid != claim.uid or current.status.shutdown_job_name != job_name:
+            return
+        attempts = max(0, current.status.shutdown_attempts - 1)
+        fields: JsonObject = {"shutdownAttempts": attempts, "shutdownJobName": None}
+        self._write(current, fields if attempts else {**fields, "lastShutdownAttemptAt": None}, ())
+
+    def update_observed_generation(self, claim: NodeClaim) -> NodeClaim:
+        """Update `observedGeneration` if the spec has changed."""
+        observed, current = claim.status.observed_generation, claim.metadata.generation
+        if observed is None or current is None or observed >= current:
+            return claim
+        return self._write(claim, {"observedGeneration": current}, ())
+
+    def inherit_pending_shutdown(self, claim: NodeClaim) -> NodeClaim:
+        """Record that the claim has taken over the pending shutdown of an earlier claim."""
+        return self._write(claim, {"inheritedDebt": True}, ())
+
+    def _write(
+        self, claim: NodeClaim, fields: JsonObject, changes: Iterable[Condition], *, spec_writes: int = 0
+    ) -> NodeClaim:
+        """Patch the status, unless there is nothing to write.
+
+        Args:
+            claim: The claim as read.
+            fields: Status fields by their JSON names.
+            changes: Conditions to merge.
+            spec_writes: The number of spec changes that the caller makes next. They count as already observed.
+        """
+        merged = merge_conditions(claim.status.conditions, changes, self._clock.now())
+        status = dict(fields)
+        if merged != claim.status.conditions:
+            status["conditions"] = [entry.to_json() for entry in merged]
+        if not status:
+            return claim
+        generation = claim.metadata.generation
+        if generation is not None and claim.status.observed_generation != generation + spec_writes:
+            status["observedGeneration"] = generation + spec_writes
+        return self._client.patch_status(claim, status, resource_version=claim.metadata.resource_version)
+
+
+def cleared_wait_conditions(claim: NodeClaim) -> list[Condition]:
+    """Return a False condition for each of the claim's Locked and Waiting conditions that is true."""
+    condition_types = (ClaimCondition.LOCKED, ClaimCondition.WAITING)
+    active = [
+        (condition_type, current)
+        for condition_type in condition_types
+        if (current := claim.condition(condition_type)) and current.status == "True"
+    ]
+    return [
+        new_condition(condition_type, False, "WaitOver", f"it waited: {current.message}")
+        for condition_type, current in active
+    ]
+
+
+def is_condition_true(claim: NodeClaim, condition_type: ClaimCondition) -> bool:
+    """Return whether the claim has the condition with status True."""
+    current = claim.condition(condition_type)
+    return current is not None and current.status == "True"
+
+
+CLAIM_CREATED: Final = "ClaimCreated"
+CLAIM_BOOTING: Final = "ClaimBooting"
+CLAIM_READY: Final = "ClaimReady"
+CLAIM_FAILED: Final = "ClaimFailed"
+CLAIM_CANCELLED: Final = "ClaimCancelled"
+CLAIM_COMPLETED: Final = "ClaimCompleted"
+CLAIM_SUPERSEDED: Final = "ClaimSuperseded"
+
+
+def publish_created_event(recorder: EventRecorder, claim: NodeClaim) -> None:
+    """Publish the ClaimCreated event. Call this once the claim has its attempt number."""
+    deadline = format_time(claim.spec.deadline_at) if claim.spec.deadline_at else "none"
+    recorder.event(
+        claim,
+        "Normal",
+        CLAIM_CREATED,
+        f"slot {claim.slot_name} is claimed by {claim.spec.call}: attempt {claim.status.attempt}, deadline {deadline}",
+    )
+
+
+def publish_transition_event(recorder: EventRecorder, claim: NodeClaim) -> None:
+    """Publish the event for the phase that the claim has just entered."""
+    reason, type_ = _event_reason_and_type(claim)
+    recorder.event(claim, type_, reason, _event_message(claim))
+
+
+def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Warning"]]:
+    match claim.phase:
+        case ClaimPhase.BOOTING:
+            return CLAIM_BOOTING, "Normal"
+        case ClaimPhase.READY:
+            return CLAIM_READY, "Normal"
+        case ClaimPhase.FAILED:
+            return (CLAIM_SUPERSEDED if claim.status.reason is Reason.SUPERSEDED else CLAIM_FAILED), "Warning"
+        case _:
+            cancelled = claim.status.reason is Reason.CANCELLED_BY_DECREASE
+            return (CLAIM_CANCELLED if cancelled else CLAIM_COMPLETED), "Normal"
+
+
+def _event_message(claim: NodeClaim) -> str:
+    status = claim.status
+    parts = [f"{claim.phase} ({status.reason})", f"attempt {status.attempt}"]
+    if status.job_name:
+        parts.append(f"Job {status.job_name}")
+    if claim.phase is ClaimPhase.BOOTING and claim.spec.deadline_at:
+        parts.append(f"deadline {format_time(claim.spec.deadline_at)}")
+    ended_at = status.finished_at or status.ready_at
+    requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp
+    if ended_at and requested_at and ended_at >= requested_at:
+        parts.append(f"after {format_duration(timedelta(seconds=round((ended_at - requested_at).total_seconds(), 1)))}")
+    return ", ".join(parts) + (f": {status.message}" if status.message else "")
+
+
+WARNING_CONDITIONS: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.POWER_UNKNOWN, SlotCondition.EXHAUSTED)
+
+
+def publish_condition_warnings(recorder: EventRecorder, obj: Node | NodeClaim, changes: Iterable[Condition]) -> None:
+    """Publish a warning event for each condition in `WARNING_CONDITIONS` that is about to become true.
+
+    Call this before writing `changes`. If the write succeeds but its response is lost, no later reconcile sees the
+    conditions as new, and the event would never be published.
+    """
+    for change in changes:
+        if change.type not in WARNING_CONDITIONS or change.status != "True":
+            continue
+        if not any(existing.type == change.type and existing.status == "True" for existing in obj.status.conditions):
+            recorder.event(obj, "Warning", change.type, change.message, dedupe=())

@@ -1,0 +1,97 @@
+"""The legal phase transitions of a claim, and the reasons allowed for each.
+
+See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import NodeClaim
+
+_STARTUP_FAILURES: Final = frozenset(
+    {
+        Reason.DEADLINE_EXCEEDED,
+        Reason.ATTEMPT_LIMIT_EXCEEDED,
+        Reason.STARTUP_JOB_FAILED,
+        Reason.STARTUP_JOB_TIMEOUT,
+        Reason.READINESS_GATE_TIMEOUT,
+        Reason.STUCK_TRANSITION,
+        Reason.INVALID_SLOT,
+        Reason.SLOT_LOCKED,
+    }
+)
+_ANY_PHASE_FAILURES: Final = frozenset({Reason.SUPERSEDED, Reason.SLOT_DELETED, Reason.EMERGENCY_RECLAIM})
+_COMPLETION_REASONS: Final = frozenset(
+    {
+        Reason.NODE_DELETED,
+        Reason.CANCELLED_BY_DECREASE,
+        Reason.DELETED_BY_HAND,
+        Reason.SCHEDULE_ENDED,
+        Reason.EXPIRED,
+        Reason.ABANDONED,
+    }
+)
+_READY_REASONS: Final = frozenset({Reason.MACHINE_READY, Reason.MACHINE_ADOPTED})
+
+LEGAL_TRANSITIONS: Final[dict[ClaimPhase, dict[ClaimPhase, frozenset[Reason]]]] = {
+    ClaimPhase.PENDING: {
+        ClaimPhase.BOOTING: frozenset({Reason.STARTUP_JOB_CREATED}),
+        ClaimPhase.READY: _READY_REASONS,
+        ClaimPhase.FAILED: _STARTUP_FAILURES | _ANY_PHASE_FAILURES,
+        ClaimPhase.COMPLETED: _COMPLETION_REASONS,
+    },
+    ClaimPhase.BOOTING: {
+        ClaimPhase.READY: _READY_REASONS,
+        ClaimPhase.FAILED: _STARTUP_FAILURES | _ANY_PHASE_FAILURES,
+        ClaimPhase.COMPLETED: _COMPLETION_REASONS,
+    },
+    ClaimPhase.READY: {
+        ClaimPhase.FAILED: _ANY_PHASE_FAILURES | {Reason.MACHINE_GONE},
+        ClaimPhase.COMPLETED: _COMPLETION_REASONS,
+    },
+    ClaimPhase.FAILED: {},
+    ClaimPhase.COMPLETED: {},
+}
+"""The allowed reasons, indexed by current phase and then by new phase. Finished phases are final."""
+
+
+class IllegalTransitionError(Exception):
+    """A claim transition is not in `LEGAL_TRANSITIONS`. Nothing was written."""
+
+    def __init__(self, name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reason) -> None:
+        super().__init__(f"claim {name} cannot move from {origin} to {to} with reason {reason}")
+        self.origin = origin
+        self.to = to
+        self.reason = reason
+
+
+def check_transition(name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reason) -> None:
+    """Check that a transition is legal.
+
+    Raises:
+        IllegalTransitionError: The transition or its reason is not in `LEGAL_TRANSITIONS`.
+    """
+    if reason not in LEGAL_TRANSITIONS[origin].get(to, frozenset()):
+        raise IllegalTransitionError(name, origin, to, reason)
+
+
+_DELETION_REASONS: Final = frozenset(
+    {
+        Reason.NODE_DELETED,
+        Reason.CANCELLED_BY_DECREASE,
+        Reason.SCHEDULE_ENDED,
+        Reason.EXPIRED,
+        Reason.DELETED_BY_HAND,
+    }
+)
+
+
+def end_reason(claim: NodeClaim) -> Reason:
+    """Return the reason in the claim's `end-reason` annotation, or DeletedByHand if it has no valid one."""
+    value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
+    return Reason(value) if value in _DELETION_REASONS else Reason.DELETED_BY_HAND

@@ -1,0 +1,186 @@
+"""The `agent` command, which reclaims a workstation when its owner starts a configured program.
+
+It uses argparse and the standard logging module instead of Typer and structlog, to keep its memory use low.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import logging
+import os
+import signal
+import sys
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from homelab_autoscaler.reclaim.agent.procfs import Process
+
+_DESCRIPTION: Final = (
+    "Runs on a machine that has an owner. When one of the programs starts that its schedule names (killIfCommands), "
+    "the agent writes three annotations onto the machine's node, and the manager clears the machine. It never touches "
+    "a process."
+)
+_DEFAULT_NAMESPACE: Final = "homelab-autoscaler-agent"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the agent. Return 0 after a stop signal, or 2 if the arguments or configuration are invalid."""
+    options = _build_parser().parse_args(arguments)
+    _configure_logs()
+    if options.dry_run:
+        return _dry_run(options, " ".join(arguments).encode())
+    if options.match:
+        return _usage_error("--match is for --dry-run; else the ConfigMap says what to look for")
+    if not options.node_name:
+        return _usage_error("which node is this? Give --node-name, or set NODE_NAME")
+    return _run_agent(options)
+
+
+def _run_agent(options: argparse.Namespace) -> int:
+    from homelab_autoscaler.reclaim.agent.client import (  # noqa: PLC0415 - keeps startup fast
+        ServerConfigError,
+        load_server_config,
+    )
+    from homelab_autoscaler.reclaim.agent.runner import (  # noqa: PLC0415 - keeps startup fast
+        Agent,
+        AgentOptions,
+    )
+
+    try:
+        machine_id = options.machine_id_path.read_text(encoding="ascii").strip()
+        server = load_server_config(options.kubeconfig, options.context)
+    except (OSError, ValueError) as error:
+        return _usage_error(f"what this machine calls itself cannot be read: {error}")
+    except ServerConfigError as error:
+        return _usage_error(str(error))
+    if not machine_id:
+        return _usage_error(f"{options.machine_id_path} is empty: the machine cannot be told from others")
+    namespace = options.namespace or (None if options.kubeconfig else server.namespace) or _DEFAULT_NAMESPACE
+    agent = Agent(
+        server,
+        AgentOptions(
+            node=options.node_name,
+            namespace=namespace,
+            machine_id=machine_id,
+            match_pods=options.match_pods,
+            events=not options.polling,
+            alive_file=options.alive_file,
+        ),
+    )
+    if options.metrics_address:
+        from homelab_autoscaler.reclaim.agent.metrics import serve_metrics  # noqa: PLC0415 - optional feature
+
+        try:
+            serve_metrics(options.metrics_address, agent.metric_values)
+        except (OSError, ValueError) as error:
+            return _usage_error(f"--metrics-address {options.metrics_address}: {error}")
+    _stop_on_signals(agent.stop)
+    agent.run()
+    return 0
+
+
+def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
+    from homelab_autoscaler.reclaim.agent.config import parse_config  # noqa: PLC0415
+    from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter  # noqa: PLC0415
+    from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher  # noqa: PLC0415
+    from homelab_autoscaler.reclaim.config_map import render_config  # noqa: PLC0415
+
+    if not options.match:
+        return _usage_error("what should be looked for? Give --match PROGRAM, once for each")
+
+    def on_match(process: Process, pattern: str) -> None:
+        _print_line(f"would ask for this machine: {_describe_process(process)} matches {pattern!r}")
+
+    def on_ignored(process: Process, pattern: str, reason: str) -> None:
+        if reason != "it is the agent":
+            _print_line(f"would do nothing: {_describe_process(process)} matches {pattern!r}, but {reason}")
+
+    watcher = ProcessWatcher(
+        ProcessFilter(match_pods=options.match_pods, own_args=own_arguments),
+        on_match,
+        on_ignored=on_ignored,
+        on_pattern_dropped=lambda part, daemon: _print_line(
+            f"would not look for {part!r} in command lines: that of {daemon} has it"
+        ),
+        events=not options.polling,
+        pause_on_match=False,
+    )
+    watcher.configure(parse_config(render_config(options.match)))
+    _print_line("nothing is asked for in a dry run. Start one of the programs; Ctrl-C ends this")
+    _stop_on_signals(watcher.stop)
+    watcher.run()
+    return 0
+
+
+def _build_parser() -> argparse.ArgumentParser:
+    environ = os.environ
+    parser = argparse.ArgumentParser("homelab-autoscaler agent", description=_DESCRIPTION)
+    add = parser.add_argument
+    add("--dry-run", action="store_true", help="talk to no cluster; print what would be asked for")
+    add("--match", action="append", metavar="PROGRAM", help="with --dry-run: as in killIfCommands; may be repeated")
+    add("--node-name", default=environ.get("NODE_NAME"), help="node of this machine (default: NODE_NAME)")
+    add("--namespace", help=f"where its ConfigMap is (default: the pod's, else {_DEFAULT_NAMESPACE})")
+    add("--kubeconfig", help="instead of the pod's service account")
+    add("--context", help="of the kubeconfig (default: its current one)")
+    add(
+        "--machine-id-path",
+        type=Path,
+        default=Path(environ.get("MACHINE_ID_PATH", "/etc/machine-id")),
+        metavar="FILE",
+        help="what this machine calls itself; its node has to say the same (default: %(default)s)",
+    )
+    add("--match-pods", action="store_true", help="let processes of pods count as the owner's")
+    add("--polling", action="store_true", help="look at all processes now and then, and do not ask the kernel")
+    add(
+        "--alive-file",
+        type=Path,
+        metavar="FILE",
+        help="touched each minute while processes are seen, for a readiness probe",
+    )
+    add("--metrics-address", metavar="HOST:PORT", help="serve figures for Prometheus there (default: no port)")
+    return parser
+
+
+def _stop_on_signals(stop: Callable[[], None]) -> None:
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(signal_number, lambda *_: stop())
+
+
+def _describe_process(process: Process) -> str:
+    command_line = process.cmdline.decode(errors="replace")
+    return f"{process.comm.decode(errors='replace')} (pid {process.pid}: {command_line[:100]})"
+
+
+def _print_line(text: str) -> None:
+    print(text, flush=True)  # noqa: T201 - CLI output
+
+
+def _usage_error(text: str) -> int:
+    print(f"homelab-autoscaler agent: {text}", file=sys.stderr)  # noqa: T201 - CLI output
+    return 2
+
+
+class _JsonFormatter(logging.Formatter):
+    """Formats records like the operator's JSON logs, so that one log query covers both."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        line = {
+            "event": record.getMessage(),
+            "level": record.levelname.lower(),
+            "logger": record.name,
+            "time": datetime.fromtimestamp(record.created, UTC).isoformat(),
+        }
+        if record.exc_info:
+            line["exception"] = self.formatException(record.exc_info)
+        return json.dumps(line)
+
+
+def _configure_logs() -> None:
+    handler = logging.StreamHandler()
+    handler.setFormatter(logging.Formatter("%(message)s") if sys.stderr.isatty() else _JsonFormatter())
+    logging.basicConfig(level=logging.INFO, handlers=[handler])

@@ -1,0 +1,143 @@
+"""The `freeze` and `thaw` commands, which pause and resume all power operations of a pool."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.output.times import format_time_span
+from homelab_autoscaler.cli.time_flags import parse_future_time
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION, FreezeAnnotation, find_active_freeze
+from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, job_slot_name, job_type
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+
+PoolArgument = Annotated[str | None, typer.Argument(metavar="POOL", help="Name of a Group.", show_default="every pool")]
+
+
+def freeze(
+    pool: PoolArgument = None,
+    *,
+    until: Annotated[
+        str,
+        typer.Option(help="When it ends by itself: 18:00, 90m, or an RFC 3339 instant; at most 7 days ahead."),
+    ],
+    reason: Annotated[str, typer.Option(help="Why, for whoever looks.", show_default=False)] = "",
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    namespace: Namespace = None,
+) -> None:
+    """Freeze POOL until the given time. No machine is powered on or off, drained or cordoned.
+
+    Claims wait, and the freeze does not count against their deadlines. Owners can still reclaim their machines. Run
+    `thaw` to end the freeze early.
+    """
+    with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
+        groups = find_pools(client, pool, pools_namespace)
+        now = clock.now()
+        end = parse_future_time("--until", until, now, MAX_FREEZE_DURATION)
+        for group in groups:
+            current = FreezeAnnotation.read(group)
+            already_frozen = current is not None and current.is_active(now)
+            since = (
+                current.since
+                if current is not None and already_frozen and current.since
+                else now.replace(microsecond=0)
+            )
+            _set_freeze_annotation(client, group, FreezeAnnotation(end, since, reason).serialize())
+            span = f"until {end.astimezone():%a %d %b %H:%M %Z}, for {format_time_span(end - now)}"
+            typer.echo(f'pool "{group.name}" is frozen {span}')
+        running_jobs = _running_power_jobs(client, groups, pools_namespace)
+    if running_jobs:
+        typer.echo(f"released before, and still running: Job {', '.join(running_jobs)}", err=True)
+
+
+def find_pools(client: Client, name: str | None, namespace: str) -> list[Group]:
+    """Return the named pool, or all pools in the namespace if `name` is None.
+
+    Raises:
+        CommandError: No pool matches.
+    """
+    if name is not None:
+        try:
+            return [client.get(Group, name, namespace)]
+        except NotFoundError:
+            pass
+    groups = client.list(Group, namespace).items
+    if name is None and groups:
+        return groups
+    existing = ", ".join(group.name for group in groups) or "none"
+    problem = f'no pool "{name}"' if name else "no pool"
+    raise CommandError(f"{problem} in namespace {namespace}; there is: {existing}")
+
+
+def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
+    """Return a warning for a user who claims a slot of a frozen pool, or "" if the pool is not frozen."""
+    try:
+        active_freeze = find_active_freeze(client.get(Group, slot.group, slot.namespace) if slot.group else None, now)
+    except NotFoundError:
+        return ""
+    return (
+        f"{active_freeze.message}; the claim waits, and has its whole time after that"
+        if active_freeze is not None
+        else ""
+    )
+
+
+def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
+    """Set the freeze annotation, or remove it if `value` is None.
+
+    The UID in the patch protects a pool that was re-created with the same name.
+    """
+    metadata = {"uid": group.uid, "annotations": {names.ANNOTATION_FREEZE: value}}
+    client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
+
+
+def _running_power_jobs(client: Client, groups: list[Group], namespace: str) -> list[str]:
+    """Return the names of these pools' running lifecycle Jobs, which may still power a machine on or off."""
+    pool_names = {group.name for group in groups}
+    slot_names = {slot.name for slot in client.list(Node, namespace).items if slot.group in pool_names}
+    return [
+        job.name
+        for job in client.list(Job, namespace).items
+        if job_type(job) in LIFECYCLE_JOB_TYPES
+        and job_slot_name(job) in slot_names
+        and not job.finished
+        and not job.suspended
+    ]
+
+
+app = single_command_app(freeze)
+
+
+def thaw(
+    pool: PoolArgument = None, *, kubeconfig: Kubeconfig = None, context: Context = None, namespace: Namespace = None
+) -> None:
+    """Unfreeze POOL now. Pending operations resume, and claims keep the time that they had left."""
+    with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
+        for group in find_pools(client, pool, pools_namespace):
+            current, now = FreezeAnnotation.read(group), clock.now().replace(microsecond=0)
+            if current is None or not current.is_active(now):
+                typer.echo(f'pool "{group.name}" is not frozen')
+                continue
+            # Keep the annotation with its end time. An operator that was down during the freeze needs it to extend the
+            # claims' deadlines.
+            _set_freeze_annotation(
+                client, group, replace(current, until=now).serialize() if current.until is not None else None
+            )
+            typer.echo(f'pool "{group.name}" goes on')
+
+
+thaw_app = single_command_app(thaw)

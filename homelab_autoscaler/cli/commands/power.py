@@ -1,0 +1,59 @@
+"""The `power` commands, which inspect power devices. They never power a machine on or off.
+
+The internal `power run` and `power probe` commands are the entry points of Jobs. `cli/__main__.py` dispatches them.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace  # noqa: TC001 - needed by Typer
+from homelab_autoscaler.cli.errors import CommandError
+
+app = typer.Typer(no_args_is_help=True)
+
+
+@app.callback()
+def power() -> None:
+    """Inspect power devices. To power a machine on or off, use `claim` and `unclaim`."""
+
+
+@app.command()
+def status(
+    slot: Annotated[str | None, typer.Argument(help="Name of the slot.", show_default="all, without asking")] = None,
+    *,
+    timeout: Annotated[float, typer.Option(help="Seconds to wait for the answer.")] = 90.0,
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    namespace: Namespace = None,
+) -> None:
+    """Query the power device of SLOT for the machine's power state.
+
+    The query runs as a Job in the cluster, in the same way as a power operation.
+    """
+    from homelab_autoscaler.cli.power_probe import print_power_status  # noqa: PLC0415 - only this command needs it
+
+    print_power_status(slot, timeout, (kubeconfig, context, namespace))
+
+
+@app.command()
+def hostkey(
+    host: Annotated[str, typer.Argument(help="Name or address of a machine with an SSH server.")],
+    port: Annotated[int, typer.Option(help="Port of its SSH server.")] = 22,
+) -> None:
+    """Print a host's public SSH key, for the `ssh.hostKey` field of a slot.
+
+    The key is not verified. Compare it with the key in /etc/ssh on the host.
+    """
+    try:
+        from homelab_autoscaler.power.host_key import host_key  # noqa: PLC0415 - optional dependency
+    except ModuleNotFoundError as error:
+        raise CommandError(
+            f"this command needs {error.name}, which is not installed: pip install 'homelab-autoscaler[ssh]'"
+        ) from error
+    try:
+        typer.echo(host_key(host, port))
+    except Exception as error:
+        raise CommandError(f"no SSH server shows its key at {host}:{port} ({type(error).__name__}: {error})") from error

@@ -1,0 +1,261 @@
+"""The `rehearse` command, which tests a machine's power cycle before Cluster Autoscaler relies on it.
+
+The test only creates and deletes claims, so all safety checks for the machine and its pods apply. If the command is
+interrupted, for example because this computer suspends, the operator restores the machine's original state after an
+hour.
+"""
+
+from __future__ import annotations
+
+import socket
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Annotated, Final, TypeVar
+
+import typer
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Call, ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_autoscaler.claim.availability import AvailabilityInput
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.commands.claim import get_max_provision_time
+from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.lookup import check_schedule_window
+from homelab_autoscaler.cli.power_probe import probe_devices
+from homelab_autoscaler.cli.settings_flags import read_settings
+from homelab_autoscaler.doctor.power_cycle import (
+    PowerCycleStep,
+    power_cycle_blockers,
+    recommendations,
+    restorable_claim,
+    shutdown_steps,
+    startup_steps,
+)
+from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.power_cycle_test import MAX_POWER_CYCLE_TEST_DURATION, PowerCycleTestAnnotation
+from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.settings import Settings
+
+T = TypeVar("T")
+K = TypeVar("K", bound=KubeObject)
+_POLL_INTERVAL: Final = 1.0
+_METER_TIMEOUT: Final = 60.0
+"""Seconds to wait for a power meter reading."""
+
+
+def rehearse(
+    slot: Annotated[str, typer.Argument(help="Name of the slot.")],
+    *,
+    at_the_machine: Annotated[
+        bool,
+        typer.Option(
+            "--at-the-machine", help="You stand beside it: needed for a machine that was never switched on from here."
+        ),
+    ] = False,
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    namespace: Namespace = None,
+) -> None:
+    """Test a power cycle of the machine of SLOT, measure its duration and recommend settings.
+
+    A machine that is off is powered on and off again. A running machine is powered off and on again. The pool cannot
+    use the machine during the test, and only one machine per pool can be tested at a time.
+
+    Exit codes: 0 if the power cycle succeeded, 1 if it failed or cannot be tested now.
+    """
+    with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
+        PowerCycleRunner(client, clock, read_settings({}), find_slot(client, slot, pools_namespace)).run(
+            at_the_machine=at_the_machine
+        )
+
+
+class PowerCycleRunner:
+    """One power cycle test of one machine. All waits share a one-hour deadline."""
+
+    def __init__(self, client: Client, clock: Clock, settings: Settings, slot: Node) -> None:
+        self._client = client
+        self._clock = clock
+        self._settings = settings
+        self._claims = ClaimFactory(client, clock, settings)
+        self._slot = slot
+        self._deadline = clock.now() + MAX_POWER_CYCLE_TEST_DURATION
+        self._printed_steps: set[str] = set()
+        self._watts: dict[str, float] = {}
+
+    def run(self, *, at_the_machine: bool) -> None:
+        """Run the test and print its progress and recommendations.
+
+        Raises:
+            CommandError: The machine cannot be tested now, did not boot, or did not power off.
+        """
+        slot_state = self._read_slot_state()
+        self._check_preconditions(slot_state, at_the_machine=at_the_machine)
+        original_claim = restorable_claim(slot_state)
+        record = PowerCycleTestAnnotation(
+            self._deadline, original_claim.spec.call if original_claim else None, socket.gethostname()
+        )
+        self._annotate_slot(record)
+        try:
+            claim = original_claim or self._create_claim()
+            try:
+                boot_steps = [] if original_claim else self._wait_until_ready(claim)
+            finally:
+                self._claims.release(claim, Reason.DELETED_BY_HAND)
+                typer.echo(f"machine {self._slot.name} is asked to go")
+            self._wait_until_off(claim)
+        finally:
+            self._annotate_slot(replace(record, until=self._clock.now()))
+        if original_claim:
+            claim = self._wait_for("the manager claims it again", self._requesting_claim)
+            boot_steps = self._wait_until_ready(claim)
+        boot_timeout = claim.spec.max_node_provision_time or timedelta(seconds=self._settings.boot_budget)
+        for line in recommendations(boot_steps, boot_timeout, self._watts):
+            typer.echo(line)
+
+    def _check_preconditions(self, slot_state: AvailabilityInput, *, at_the_machine: bool) -> None:
+        """Raise CommandError if the machine must not be tested now."""
+        slot, now = self._slot, self._clock.now()
+        group = self._get_or_none(Group, slot.group, slot.namespace)
+        blocked = check_schedule_window(self._client, slot, now) or find_active_freeze(
+            group, now, dry_run=is_pool_in_dry_run(group)
+        )
+        reason = (
+            blocked.message
+            if blocked
+            else next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
+        )
+        if reason:
+            raise CommandError(f"slot {slot.name} cannot be rehearsed now: {reason}")
+        if not at_the_machine and not _has_booted_on_request(slot_state):
+            raise CommandError(
+                f"nothing shows that machine {slot.name} comes when it is asked to: go to it, and say --at-the-machine"
+            )
+
+    def _annotate_slot(self, record: PowerCycleTestAnnotation) -> None:
+        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_REHEARSAL: record.serialize()}}})
+        self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
+
+    def _create_claim(self) -> NodeClaim:
+        request = ClaimRequest(
+            Call.MANUAL,
+            expires_at=self._deadline,
+            max_node_provision_time=get_max_provision_time(self._client, self._slot.group, self._slot.namespace),
+        )
+        try:
+            return self._claims.create(self._slot, request, read_at=self._clock.monotonic())
+        except SlotUnavailableError as error:
+            raise CommandError(str(error)) from error
+
+    def _wait_until_ready(self, claim: NodeClaim) -> list[PowerCycleStep]:
+        typer.echo(f"machine {self._slot.name} is asked to start, by claim {claim.name}")
+
+        def poll_ready() -> list[PowerCycleStep]:
+            slot_state = self._read_slot_state()
+            current = _current_claim(slot_state, claim)
+            if current is None or current.deleting:
+                raise CommandError("somebody ended the rehearsal's claim")
+            steps = self._print_new_steps(startup_steps(current, slot_state.jobs, slot_state.node))
+            if not current.active:
+                raise CommandError(f"it did not come: {current.status.reason}: {current.status.message}")
+            return steps if current.phase is ClaimPhase.READY else []
+
+        steps = self._wait_for("it takes work", poll_ready)
+        self._measure_watts("idle")
+        return steps
+
+    def _wait_until_off(self, claim: NodeClaim) -> None:
+        """Wait until the claim is gone or no longer committed, which means that power-off is confirmed."""
+        released_at = self._clock.now()
+
+        def is_off() -> bool:
+            slot_state = self._read_slot_state()
+            current = _current_claim(slot_state, claim)
+            for condition in (*slot_state.slot.status.conditions, *(current.status.conditions if current else ())):
+                if condition.type == ClaimCondition.POWER_UNKNOWN and condition.status == "True":
+                    raise CommandError(f"it may still be on: {condition.message}")
+            confirmed_off = current is None or not current.committed
+            self._print_new_steps(
+                shutdown_steps(claim, slot_state.jobs, released_at, self._clock.now() if confirmed_off else None)
+            )
+            return confirmed_off
+
+        self._wait_for("it is off", is_off)
+        self._measure_watts("standby")
+
+    def _measure_watts(self, watts_field: str) -> None:
+        """Record the meter reading, if there is one, for a field of `spec.watts`."""
+        if self._slot.spec.power is not None:
+            result = probe_devices(self._client, self._clock, [self._slot], _METER_TIMEOUT)[self._slot.name]
+            if (watts := MeterReading.from_message(result).watts) is not None:
+                self._watts[watts_field] = watts
+
+    def _wait_for(self, description: str, poll: Callable[[], T | None]) -> T:
+        """Call `poll` until it returns a true value. Fail on a reclaim or at the deadline."""
+        while not (result := poll()):
+            name = self._slot.name
+            if self._get_or_none(NodeReclaim, name, self._slot.namespace):
+                raise CommandError(f"the owner of machine {name} has taken it back")
+            if self._clock.now() >= self._deadline:
+                raise CommandError(f"not within an hour: {description}; `homelab-autoscaler explain {name}` says why")
+            self._clock.sleep(_POLL_INTERVAL)
+        return result
+
+    def _print_new_steps(self, steps: list[PowerCycleStep]) -> list[PowerCycleStep]:
+        """Print the steps that have not been printed yet, and return `steps`."""
+        for step in steps:
+            if step.title not in self._printed_steps:
+                self._printed_steps.add(step.title)
+                typer.echo(f"{step.seconds:6.0f} s  {step.title}")
+        return steps
+
+    def _requesting_claim(self) -> NodeClaim | None:
+        return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)
+
+    def _read_slot_state(self) -> AvailabilityInput:
+        name, namespace = self._slot.name, self._slot.namespace
+        # Read the claims first, so that the other objects are at least as recent as the claims.
+        claims = list(list_claims_for_slots(self._client, namespace, {name}))
+        return AvailabilityInput(
+            self._client.get(Node, name, namespace),
+            claims,
+            [job for job in self._client.list(Job, namespace).items if job_slot_name(job) == name],
+            self._get_or_none(CoreNode, self._slot.spec.kubernetes_node_name, None),
+            reclaimed=self._get_or_none(NodeReclaim, name, namespace) is not None,
+        )
+
+    def _get_or_none(self, kind: type[K], name: str, namespace: str | None) -> K | None:
+        try:
+            return self._client.get(kind, name, namespace) if name else None
+        except NotFoundError:
+            return None
+
+
+def _current_claim(slot_state: AvailabilityInput, claim: NodeClaim) -> NodeClaim | None:
+    return next((current for current in slot_state.claims if current.uid == claim.uid), None)
+
+
+def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
+    """Return whether the current or last claim booted the machine. Adopting a running machine does not count."""
+    last_claim = slot_state.slot.status.last_claim
+    booted_by_current_claim = any(
+        claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims
+    )
+    return booted_by_current_claim or (
+        last_claim is not None and last_claim.reached_ready and last_claim.call is not Call.ADOPT
+    )
+
+
+app = single_command_app(rehearse)

@@ -1,0 +1,274 @@
+"""The `schedule` command, which shows a machine's schedule and can override it once."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+from rich.console import Console
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.meta import parse_duration
+from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
+from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time
+from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.schedule.parser import (
+    Blocks,
+    format_override,
+    parse_override,
+    parse_schedule,
+    validate_override,
+    validate_spec,
+)
+from homelab_autoscaler.schedule.window import (
+    SEARCH_HORIZON,
+    ScheduleOverride,
+    active_exception,
+    is_window_open,
+    next_change,
+)
+from homelab_autoscaler.zones import to_utc_second
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from zoneinfo import ZoneInfo
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.window import Calendar
+
+    Decide = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
+
+_MAX_PATCH_ATTEMPTS: Final = 5
+"""Attempts to write an override. The operator may update the object between the read and the write."""
+_VALID_YEARS: Final = range(1970, 2200)
+"""The years that `--at` accepts."""
+
+
+def schedule(
+    name: Annotated[
+        str, typer.Argument(metavar="NAME|SLOT", help="Name of a ScheduledMachine, or of the slot that it is about.")
+    ],
+    *,
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    namespace: Namespace = None,
+    at: Annotated[
+        str | None,
+        typer.Option(
+            metavar="TIME",
+            help="Look from then on, like 2026-12-24 or 2026-12-24T18:00; without a zone, by the schedule's clocks.",
+            show_default="now",
+        ),
+    ] = None,
+    days: Annotated[int, typer.Option(min=1, max=366, help="How many days to show.")] = 7,
+    extend: Annotated[
+        str | None,
+        typer.Option(
+            metavar="DURATION",
+            help="Keep the window open for that much longer, like 2h; if none is open, open one now.",
+        ),
+    ] = None,
+    skip: Annotated[
+        bool, typer.Option("--skip", help="Leave out the rest of the open window; if none is open, the next one.")
+    ] = False,
+    follow: Annotated[bool, typer.Option("--follow", help="Take back what --extend or --skip did.")] = False,
+) -> None:
+    """Show a machine's schedule for the coming days, and when its window next opens or closes.
+
+    Use --extend or --skip to override the schedule once. The override is stored in an annotation and expires
+    automatically.
+    """
+    if sum((at is not None, extend is not None, skip, follow)) > 1:
+        raise UsageError("--at, --extend, --skip and --follow do not go together: give one of them")
+    compute_override = _override_action(extend, skip=skip, follow=follow)
+    with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
+        machine = _find_scheduled_machine(client, name, pools_namespace)
+        now = clock.now()
+        if compute_override is not None:
+            machine = _apply_override(client, machine, now, compute_override)
+    calendar = _parse_schedule(machine)
+    if compute_override is not None:
+        undo_command = f"homelab-autoscaler schedule {name}{f' --namespace {namespace}' if namespace else ''} --follow"
+        typer.echo(_confirmation(machine, calendar, now, undo_command))
+    _print_schedule(machine, calendar, _parse_at_flag(at, calendar.zone) if at else now, None if at else now, days)
+    for warning in _schedule_warnings(machine):
+        typer.echo(f"warning: {warning}", err=True)
+
+
+def _print_schedule(
+    machine: ScheduledMachine, calendar: Calendar, shown_time: datetime, now: datetime | None, days: int
+) -> None:
+    """Print the title, the chart and the summary. `now` is None if `shown_time` comes from `--at`."""
+    manual_override = parse_override(machine.metadata.annotations)
+    slot = f" (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else ""
+    console = Console(highlight=False, markup=False)
+    console.print(f"{machine.name}{slot}, by the clocks of {calendar.zone}\n")
+    console.print(ScheduleChart(calendar, shown_time, days, manual_override, is_current_time=now is not None))
+    console.print()
+    heading = "Now" if now else format_local_time(shown_time, calendar.zone, None)
+    console.print(f"{heading}: {describe_next_change(calendar, shown_time, manual_override, now)}.")
+    exception = active_exception(calendar, shown_time)
+    if manual_override is not None and shown_time < manual_override.until:
+        state, until = (
+            "open" if manual_override.open else "closed",
+            format_local_time(manual_override.until, calendar.zone, now),
+        )
+        console.print(f"Kept {state} by hand until {until}; --follow takes that back.")
+    elif exception is not None:
+        reason = sanitize_message(exception.reason)
+        console.print(f"Kept closed by an exception{f': {reason}' if reason else ''}.")
+    if machine.spec.kill_switch:
+        console.print("The kill switch is on: the machine stays away, whatever the schedule says.")
+    elif not machine.spec.schedule.enabled:
+        console.print("The schedule is switched off: the machine stays away until spec.schedule.enabled is true.")
+
+
+def _find_scheduled_machine(client: Client, name: str, namespace: str) -> ScheduledMachine:
+    """Return the ScheduledMachine with this name, or else the one that refers to the slot with this name."""
+    machines = client.list(ScheduledMachine, namespace).items
+    slot_schedules = sorted(
+        (machine for machine in machines if machine.spec.slot_ref and machine.spec.slot_ref.name == name),
+        key=lambda machine: (machine.deleting, machine.metadata.creation_timestamp, machine.uid),
+    )
+    for machine in (*(machine for machine in machines if machine.name == name), *slot_schedules):
+        return machine
+    existing = ", ".join(
+        f"{machine.name} (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
+        for machine in machines
+    )
+    raise CommandError(
+        f'no ScheduledMachine is named "{name}" or about a slot "{name}" in namespace {namespace}; '
+        f"there is: {existing or 'none'}"
+    )
+
+
+def _parse_schedule(machine: ScheduledMachine) -> Calendar:
+    """Return the machine's parsed schedule.
+
+    Raises:
+        CommandError: The schedule is invalid. The message lists all errors.
+    """
+    errors = [str(problem) for problem in validate_spec(machine.spec) if problem.blocks is Blocks.SCHEDULE]
+    if errors:
+        raise CommandError("\n  ".join([f'the schedule of "{machine.name}" cannot be read:', *errors]))
+    return parse_schedule(machine.spec.schedule)
+
+
+def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
+    """Return the problems that may keep the machine from following the displayed schedule."""
+    messages = [str(problem) for problem in validate_spec(machine.spec, machine.name)]
+    problem = validate_override(machine.metadata.annotations)
+    if problem is not None:
+        messages.append(str(problem))
+    if not machine.metadata.finalizers and machine.status.observed_generation is None:
+        messages.append(f"no manager has ever looked at {machine.name}: nothing follows its schedule. Is one running?")
+    return messages
+
+
+def _override_action(extend: str | None, *, skip: bool, follow: bool) -> Decide | None:
+    """Return a function that computes the new override, or None if the flags request no change."""
+    if extend is not None:
+        try:
+            length = parse_duration(extend)
+        except ValueError as error:
+            raise UsageError(f"--extend: {error}") from error
+        if not timedelta(minutes=1) <= length <= SEARCH_HORIZON:
+            raise UsageError(f'--extend: "{extend}" is not between a minute and {SEARCH_HORIZON.days} days')
+        return lambda calendar, now, current: extend_window(calendar, now, current, length)
+    if skip:
+        return skip_window
+    return (lambda *_: None) if follow else None
+
+
+def _apply_override(
+    client: Client, machine: ScheduledMachine, now: datetime, compute_override: Decide
+) -> ScheduledMachine:
+    """Write or remove the override annotation, and return the updated object.
+
+    The patch includes the resourceVersion. After a conflict, the override is computed again from the current object.
+    """
+    for _ in range(_MAX_PATCH_ATTEMPTS):
+        annotations = machine.metadata.annotations
+        new_override = compute_override(_parse_schedule(machine), now, parse_override(annotations))
+        if new_override is not None and not machine.spec.schedule.enabled:
+            raise CommandError(
+                f'the schedule of "{machine.name}" is switched off, and no window opens by hand either: set '
+                "spec.schedule.enabled to true first"
+            )
+        if new_override is None and ANNOTATION_OVERRIDE not in annotations:
+            return machine
+        text = None if new_override is None else format_override(new_override)
+        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": {ANNOTATION_OVERRIDE: text}}
+        try:
+            return client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+        except ConflictError:
+            machine = client.get(ScheduledMachine, machine.name, machine.namespace)
+    raise CommandError(f'"{machine.name}" changes too fast: somebody else writes to it; try again')
+
+
+def _confirmation(machine: ScheduledMachine, calendar: Calendar, now: datetime, undo_command: str) -> str:
+    """Return the confirmation message, including the command that undoes the override."""
+    subject = f'scheduledmachine "{machine.name}"'
+    manual_override = parse_override(machine.metadata.annotations)
+    if manual_override is None:
+        return f"{subject} follows its schedule\n"
+    state, until = (
+        "open" if manual_override.open else "closed",
+        format_local_time(manual_override.until, calendar.zone, now),
+    )
+    return f"{subject} is {state} until {until}, whatever its schedule says\nto take that back: {undo_command}\n"
+
+
+def _parse_at_flag(text: str, zone: ZoneInfo) -> datetime:
+    try:
+        parsed = datetime.fromisoformat(text)
+    except ValueError:
+        parsed = None
+    if parsed is None or parsed.year not in _VALID_YEARS:
+        raise UsageError(f'--at: "{text}" is no time to look at: write a date, like 2026-12-24 or 2026-12-24T18:00')
+    return (parsed if parsed.tzinfo else parsed.replace(tzinfo=zone)).astimezone(UTC)
+
+
+app = single_command_app(schedule)
+
+
+def extend_window(
+    calendar: Calendar, now: datetime, current: ScheduleOverride | None, length: timedelta
+) -> ScheduleOverride:
+    """Return an override that extends the open window by `length`, or opens one now if none is open.
+
+    Raises:
+        CommandError: The open window never closes.
+    """
+    window_end = now
+    if is_window_open(calendar, now, current):
+        change = next_change(calendar, now, current)
+        if change is None:
+            raise CommandError(
+                f"its window does not close within {SEARCH_HORIZON.days} days: there is nothing to extend"
+            )
+        window_end = change.at
+    return ScheduleOverride(to_utc_second(window_end + length), open=True)
+
+
+def skip_window(calendar: Calendar, now: datetime, current: ScheduleOverride | None) -> ScheduleOverride:
+    """Return an override that skips the rest of the open window, or the next window if none is open.
+
+    Raises:
+        CommandError: There is no upcoming window, or the window never closes.
+    """
+    window_start = now
+    if not is_window_open(calendar, now, current):
+        change = next_change(calendar, now, current)
+        if change is None:
+            raise CommandError(f"no window opens within {SEARCH_HORIZON.days} days: there is nothing to skip")
+        window_start = change.at
+    change = next_change(calendar, window_start, current)
+    if change is None:
+        raise CommandError("its window has no end: to close it, set spec.schedule.enabled to false")
+    return ScheduleOverride(to_utc_second(change.at), open=False)

@@ -1,0 +1,76 @@
+"""The `uninstall-check` command, which finds objects that still depend on the operator."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.connection import CUSTOM_RESOURCES, Context, Kubeconfig, connected
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.views.snapshot import list_if_served
+
+if TYPE_CHECKING:
+    from homelab_api.meta import KubeObject
+
+_MAX_LISTED: Final = 20
+_UNINSTALL_INSTRUCTIONS: Final = """
+Stop Cluster Autoscaler, and decide about the machines of {pools}. To have them go off, delete and wait:
+
+  kubectl -n {pools} delete scheduledmachines,nodes.infra.homecluster.dev --all
+
+To have them stay on:
+
+  kubectl -n {own} scale deployment/{deployment} --replicas=0
+  for kind in scheduledmachines nodereclaims nodeclaims nodes.infra.homecluster.dev groups.infra.homecluster.dev; do
+    kubectl -n {pools} get $kind -o name | xargs -r -I{{}} kubectl -n {pools} patch {{}} --type=merge \
+-p '{{"metadata":{{"finalizers":null}}}}'
+    kubectl -n {pools} delete $kind --all
+  done
+
+Then keep the list of machines that are on, and uninstall:
+
+  homelab-autoscaler status --on --namespace {pools}
+"""
+
+
+def uninstall_check(
+    *,
+    own_namespace: Annotated[str, typer.Option(help="The manager's namespace.")] = names.DEFAULT_NAMESPACE,
+    deployment: Annotated[str, typer.Option(help="The manager's Deployment.")] = MANAGER,
+    kubeconfig: Kubeconfig = None,
+    context: Context = None,
+    namespace: Annotated[
+        str | None, typer.Option("--namespace", "-n", help="Look only there.", show_default="every namespace")
+    ] = None,
+) -> None:
+    """Check whether the operator can be uninstalled, and list what to delete first. Nothing is changed.
+
+    Exit codes: 0 if it can be uninstalled, 1 if a slot, an active claim or an object with a finalizer remains, or if
+    the check could not run.
+    """
+    with connected(kubeconfig, context) as (client, _, _):
+        remaining = [
+            obj for kind in CUSTOM_RESOURCES for obj in list_if_served(client, kind, namespace) if _needs_manager(obj)
+        ]
+    if not remaining:
+        typer.echo("nothing needs the manager any more: it can be uninstalled")
+        return
+    for obj in remaining[:_MAX_LISTED]:
+        typer.echo(f"{obj.resource.group_resource} {obj.namespace}/{obj.name}")
+    if len(remaining) > _MAX_LISTED:
+        typer.echo(f"and {len(remaining) - _MAX_LISTED} more")
+    for pools_namespace in sorted({obj.namespace for obj in remaining}):
+        typer.echo(_UNINSTALL_INSTRUCTIONS.format(pools=pools_namespace, own=own_namespace, deployment=deployment))
+    raise CommandError("the manager is still needed: nobody else switches these machines off, or lets these objects go")
+
+
+def _needs_manager(obj: KubeObject) -> bool:
+    return isinstance(obj, Node) or (isinstance(obj, NodeClaim) and obj.active) or bool(obj.metadata.finalizers)
+
+
+app = single_command_app(uninstall_check)

@@ -1,0 +1,40 @@
+"""Exit codes, and the exceptions that end a command with a message on stderr."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+
+
+class ExitCode(IntEnum):
+    """The exit code of a command.
+
+    Attributes:
+        OK: The command succeeded.
+        FAILED: The command could not do or finish what was requested.
+        USAGE: A flag, value or configuration is invalid. Retrying does not help.
+        INTERRUPTED: The user pressed Ctrl-C (128 + SIGINT, by shell convention).
+    """
+
+    OK = 0
+    FAILED = 1
+    USAGE = 2
+    INTERRUPTED = 130
+
+
+class CommandError(Exception):
+    """A command cannot continue. The message tells the user what failed, why, and how to fix it.
+
+    Attributes:
+        code: The exit code of the process.
+    """
+
+    def __init__(self, message: str, code: ExitCode = ExitCode.FAILED) -> None:
+        super().__init__(message)
+        self.code = code
+
+
+class UsageError(CommandError):
+    """A flag, value or configuration is invalid, so retrying does not help."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, ExitCode.USAGE)

@@ -1,0 +1,1 @@
+"""Builds and runs the operator for the `manager` command. Start with `run.py`."""

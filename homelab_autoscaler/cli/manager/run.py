@@ -1,0 +1,276 @@
+"""Builds the manager from the command's flags, runs it, and converts its failures to CLI errors."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+import structlog
+
+from homelab_api.meta import parse_duration
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.cli.commands.version import package_version
+from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
+from homelab_autoscaler.cli.manager.preflight import SchemaGuard, wait_for_api_server
+from homelab_autoscaler.cli.manager.web import add_web_ui
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, manager_user, service_account_name
+from homelab_autoscaler.cli.ports import check_free
+from homelab_autoscaler.cli.settings_flags import read_settings
+from homelab_autoscaler.controllers.setup import ControllerOptions, setup_controllers
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.monitoring.setup import add_machine_metrics
+from homelab_autoscaler.notifications.certificate_expiry import CertificateExpiryMonitor
+from homelab_autoscaler.provider.leader import LeaderLabel
+from homelab_autoscaler.provider.server import ProviderError, ProviderOptions, ProviderServer
+from homelab_autoscaler.runtime import (
+    LeaderElectionOptions,
+    Manager,
+    ManagerOptions,
+    ServerClock,
+    StopSignal,
+    run_process,
+)
+from homelab_autoscaler.runtime.client.config import IN_POD
+from homelab_autoscaler.runtime.manager.process import stop_on_signals
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from homelab_autoscaler.runtime import ClientConfig
+    from homelab_autoscaler.settings import Settings
+
+log = structlog.get_logger("homelab_autoscaler.manager")
+
+_DEFAULT_DRIVER_IMAGE = "homelab-autoscaler"
+"""The image for power driver Jobs if no flag sets one and the operator's own image is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class ElectionFlags:
+    """The leader election flags. Durations are unparsed: seconds, or a number with a unit."""
+
+    name: str
+    lease_duration: str
+    renew_deadline: str
+    retry_period: str
+
+
+@dataclass(frozen=True, slots=True)
+class PortFlags:
+    """The flags of the manager's servers. An empty address disables a server, and None selects the default."""
+
+    health: str
+    metrics: str
+    grpc: str
+    grpc_service: str
+    grpc_hosts: tuple[str, ...] = ()
+    grpc_plaintext: bool = False
+    grpc_certificate: str | None = None
+    grpc_key: str | None = None
+    grpc_client_ca: str | None = None
+    web_ui: str | None = None
+    web_ui_hosts: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ManagerFlags:
+    """The flags of `homelab-autoscaler manager`. See its `--help` for their meaning."""
+
+    kubeconfig: str | None
+    context: str | None
+    namespace: str | None
+    all_namespaces: bool
+    own_namespace: str | None
+    election: ElectionFlags | None
+    ports: PortFlags
+    webhook: WebhookFlags
+    job_service_account: str
+    job_priority_class: str
+    driver_image: str
+    own_node: str
+    workers: int
+    cluster_api: bool
+    time_factor: float
+    autoscaler: str = ""
+    observe: bool = False
+    notifications: NotificationFlags = field(default_factory=NotificationFlags)
+    settings: Mapping[str, str | None] = field(default_factory=dict)
+
+
+def run_operator(flags: ManagerFlags) -> None:
+    """Run the manager until the process receives a stop signal.
+
+    Raises:
+        UsageError: A flag, an environment variable or the kubeconfig is invalid.
+        CommandError: The API server is unreachable, a CRD is missing or outdated, a port is in use, or a component
+            failed.
+    """
+    settings = read_settings(flags.settings, flags.time_factor)
+    config = cluster_config(flags.kubeconfig, flags.context)
+    pools_namespace = None if flags.all_namespaces else flags.namespace or config.namespace or "default"
+    own_namespace = flags.own_namespace or pools_namespace or config.namespace or "default"
+    options = _manager_options(flags, config, own_namespace)
+    for flag, address in _listen_addresses(flags).items():
+        check_free(flag, address)
+    stop = StopSignal()
+    if config.source == IN_POD:
+        stop_on_signals(stop)
+        if not wait_for_api_server(config, pools_namespace, options.clock, stop):
+            return
+    else:
+        check_cluster(config, pools_namespace)
+    guard = SchemaGuard(config, options.clock)
+    guard.check()
+    try:
+        manager = _build_manager(
+            flags, replace(options, before_leading=guard.recheck), settings, pools_namespace, own_namespace
+        )
+        manager.add(guard)
+        log.info(
+            "starting",
+            version=package_version(),
+            server=config.host,
+            pools=pools_namespace or "every namespace",
+            time_factor=flags.time_factor,
+            observe=flags.observe,
+        )
+        run_process(manager, stop)
+    except CommandError:
+        raise
+    except ProviderError as error:
+        raise CommandError(str(error)) from error
+    except Exception as error:
+        log.exception("manager failed")
+        raise CommandError(f"the manager ended: {error}") from error
+    log.info("stopped")
+
+
+def _build_manager(
+    flags: ManagerFlags, options: ManagerOptions, settings: Settings, pools_namespace: str | None, own_namespace: str
+) -> Manager:
+    """Create the manager and register its controllers, servers and background tasks."""
+    manager = Manager(options)
+    provider = _build_provider(flags, manager, settings, pools_namespace, own_namespace) if flags.ports.grpc else None
+    leader_label = provider.leader_label if provider else LeaderLabel.from_environment(manager.client)
+    job_options = JobOptions(
+        service_account=flags.job_service_account,
+        priority_class=flags.job_priority_class,
+        token_accounts=flags.webhook.service_accounts,
+        driver_image=lambda: flags.driver_image or leader_label.image or _DEFAULT_DRIVER_IMAGE,
+        image_node=flags.own_node,
+    )
+    user = manager_user(manager.client, flags.webhook)
+    policy = flags.webhook.pod_policy(service_account_name(user), flags.ports.grpc_service)
+    controller_options = ControllerOptions(
+        namespace=pools_namespace,
+        jobs=job_options,
+        policy=policy,
+        own_node=flags.own_node,
+        own_pod=leader_label.pod,
+        workers=flags.workers,
+        cluster_api=flags.cluster_api,
+        unknown_taints=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
+        contact=provider.heartbeat if provider else None,
+        dry_run=flags.observe,
+    )
+    setup_controllers(manager, settings, controller_options)
+    if flags.ports.metrics:
+        add_machine_metrics(manager, pools_namespace)
+    add_notifications(manager, flags.notifications)
+    expiry = CertificateExpiryMonitor(manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor)
+    manager.add(expiry)
+    if flags.webhook.address:
+        expiry.add(
+            "admission", add_webhook(manager, flags.webhook, policy, user, pools_namespace, own_namespace).expiry
+        )
+    if flags.ports.web_ui != "":
+        expiry.add(
+            "the page",
+            add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts).expiry,
+        )
+    # After a container restart, the pod may still have the leader label although this process is not the leader.
+    leader_label.clear()
+    if provider is not None:
+        manager.add(provider)
+        expiry.add("the autoscaler's port", provider.expiry)
+    return manager
+
+
+def _build_provider(
+    flags: ManagerFlags, manager: Manager, settings: Settings, pools_namespace: str | None, own_namespace: str
+) -> ProviderServer:
+    ports = flags.ports
+    options = ProviderOptions(
+        address=ports.grpc,
+        plaintext=ports.grpc_plaintext,
+        service=ports.grpc_service,
+        secrets_namespace=own_namespace,
+        hosts=ports.grpc_hosts,
+        certificate=ports.grpc_certificate,
+        key=ports.grpc_key,
+        client_ca=ports.grpc_client_ca,
+        dry_run=flags.observe,
+    )
+    return ProviderServer(
+        manager.client,
+        manager.cache,
+        manager.clock,
+        settings,
+        manager.recorder,
+        pools_namespace,
+        options,
+        registry=manager.metrics.registry,
+    )
+
+
+def _startup_taint_check(autoscaler_flag: str, manager: Manager, settings: Settings) -> Callable[[Group], str]:
+    """Return a function that reports a pool's readiness taints missing from Cluster Autoscaler's flags."""
+    from homelab_autoscaler.provider.autoscaler_status import AutoscalerFlags  # noqa: PLC0415 - only with --autoscaler
+
+    deployment = parse_autoscaler_flag(autoscaler_flag)
+    return AutoscalerFlags(manager.client, manager.clock, deployment, settings.idle_resync / 2).startup_taint_warning
+
+
+def _manager_options(flags: ManagerFlags, config: ClientConfig, own_namespace: str) -> ManagerOptions:
+    return ManagerOptions(
+        config=config,
+        clock=ServerClock(),
+        leader_election=_election_options(flags.election, own_namespace) if flags.election else None,
+        health_address=flags.ports.health or None,
+        metrics_address=flags.ports.metrics or None,
+    )
+
+
+def _listen_addresses(flags: ManagerFlags) -> dict[str, str]:
+    """Return the address of each enabled server, keyed by its flag."""
+    ports = flags.ports
+    addresses = {
+        "--health-address": ports.health,
+        "--metrics-address": ports.metrics,
+        "--page-address": ports.web_ui,
+        "--grpc-address": ports.grpc,
+        "--webhook-address": flags.webhook.address,
+    }
+    return {flag: address for flag, address in addresses.items() if address}
+
+
+def _election_options(flags: ElectionFlags, own_namespace: str) -> LeaderElectionOptions:
+    try:
+        return LeaderElectionOptions(
+            name=flags.name,
+            namespace=own_namespace,
+            lease_duration=_parse_seconds("--lease-duration", flags.lease_duration),
+            renew_deadline=_parse_seconds("--renew-deadline", flags.renew_deadline),
+            retry_period=_parse_seconds("--retry-period", flags.retry_period),
+        )
+    except ValueError as error:
+        raise UsageError(str(error)) from error
+
+
+def _parse_seconds(flag: str, text: str) -> float:
+    try:
+        return parse_duration(text).total_seconds() if not text.replace(".", "", 1).isdigit() else float(text)
+    except ValueError as error:
+        raise UsageError(f"{flag}: {error}") from error

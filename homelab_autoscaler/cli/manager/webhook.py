@@ -1,0 +1,157 @@
+"""Adds the validating webhook and its certificates to the manager, and builds the policy for Job pods."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import structlog
+
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_NODE_NAME, INDEX_SLOT
+from homelab_autoscaler.pod_policy import PodPolicy
+from homelab_autoscaler.runtime import ApiError, KindNotServedError
+from homelab_autoscaler.runtime.webhook import (
+    CertificateError,
+    ManagedCertificates,
+    ManagedCertificatesOptions,
+    MountedCertificates,
+    WebhookServer,
+)
+from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME, build_handlers
+from homelab_autoscaler.webhook.identity import current_username, parse_service_account
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client, Manager
+
+log = structlog.get_logger("homelab_autoscaler.manager")
+
+
+@dataclass(frozen=True, slots=True)
+class WebhookFlags:
+    """The webhook flags. Without an address the webhook is disabled, and only the controllers enforce the policy."""
+
+    address: str = ""
+    cert_dir: str | None = None
+    service: str = "homelab-autoscaler-webhook"
+    hosts: tuple[str, ...] = ()
+    configuration: str = WEBHOOK_CONFIGURATION_NAME
+    images: tuple[str, ...] = ()
+    secrets: tuple[str, ...] = ()
+    service_accounts: tuple[str, ...] = ()
+    wake_on_lan: bool = False
+
+    def pod_policy(self, own_account: str | None, grpc_service: str) -> PodPolicy:
+        """Return the policy that limits the images, Secrets and ServiceAccounts that a slot's pods may use.
+
+        The operator's own Secrets and ServiceAccount are always forbidden, regardless of the flags.
+
+        Args:
+            own_account: The operator's ServiceAccount, or None if it runs with a user's credentials.
+            grpc_service: The provider's Service. Its name is the prefix of the provider's Secrets.
+        """
+        return PodPolicy(
+            forbidden_service_accounts=frozenset({own_account} if own_account else ()),
+            forbidden_secrets=frozenset(
+                {
+                    self.service,
+                    WEB_UI_SERVICE,
+                    _NOTIFY_SECRET,
+                    *(f"{grpc_service}-{suffix}" for suffix in PROVIDER_SECRET_SUFFIXES),
+                }
+            ),
+            service_accounts=self.service_accounts or None,
+            secrets=self.secrets or None,
+            images=self.images or None,
+            allow_wake_on_lan=self.wake_on_lan,
+        )
+
+
+_NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - a name; the `notify` component mounts it
+PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
+"""Name suffixes of the Secrets that hold the gRPC provider's certificates."""
+
+
+def manager_user(client: Client, flags: WebhookFlags) -> str:
+    """Return the operator's Kubernetes username, or "" if it is unknown and the webhook is disabled.
+
+    Raises:
+        UsageError: The webhook is enabled and the API server does not support SelfSubjectReview.
+        CommandError: The webhook is enabled and the request failed.
+    """
+    try:
+        return current_username(client)
+    except KindNotServedError as error:
+        if flags.address:
+            raise UsageError(
+                "--webhook-address: admission has to know who the manager is, and the API server has no "
+                "SelfSubjectReview: use Kubernetes 1.28 or later, or leave the address empty"
+            ) from error
+    except ApiError as error:
+        if flags.address:
+            raise CommandError(f"the API server does not tell who we are: {error}") from error
+        log.warning(
+            "cannot determine the operator's ServiceAccount, so slots are not prevented from using it", error=str(error)
+        )
+    return ""
+
+
+def service_account_name(user: str) -> str | None:
+    """Return the ServiceAccount name in a username, or None if the user is not a ServiceAccount."""
+    account = parse_service_account(user)
+    return account[1] if account else None
+
+
+def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
+    manager: Manager, flags: WebhookFlags, policy: PodPolicy, user: str, pools_namespace: str | None, own_namespace: str
+) -> MountedCertificates | ManagedCertificates:
+    """Serve the validating webhook on every replica, and return its automatically refreshed certificates.
+
+    Args:
+        manager: The manager. Its informers must already be registered.
+        flags: The listen address and the certificate options.
+        policy: What a slot's pods may use.
+        user: The operator's Kubernetes username.
+        pools_namespace: The namespace that the operator watches, or None for all.
+        own_namespace: The operator's namespace, which holds the certificate's Secret.
+
+    Raises:
+        UsageError: The mounted certificate is unusable.
+    """
+    certificates = (
+        _load_mounted_certificates(manager, flags)
+        if flags.cert_dir
+        else _create_managed_certificates(manager, flags, own_namespace)
+    )
+    manager.add(certificates, needs_leader=False)
+    server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
+    handlers_by_path = build_handlers(
+        manager, policy, user, pools_namespace, by_slot=INDEX_SLOT, by_node=INDEX_NODE_NAME, by_group=INDEX_GROUP
+    )
+    for path, handler in handlers_by_path.items():
+        server.register(path, handler)
+    manager.add_webhook(server)
+    manager.checks.add_readyz("webhook", server.check)
+    return certificates
+
+
+def _load_mounted_certificates(manager: Manager, flags: WebhookFlags) -> MountedCertificates:
+    certificates = MountedCertificates(Path(str(flags.cert_dir)), manager.clock, manager.metrics)
+    try:
+        certificates.load()
+    except CertificateError as error:
+        raise UsageError(f"--webhook-cert-dir: {error}") from error
+    return certificates
+
+
+def _create_managed_certificates(manager: Manager, flags: WebhookFlags, own_namespace: str) -> ManagedCertificates:
+    service = flags.service
+    options = ManagedCertificatesOptions(
+        namespace=own_namespace,
+        secret=service,
+        names=(f"{service}.{own_namespace}.svc", f"{service}.{own_namespace}", service, *flags.hosts),
+        validating=(flags.configuration,),
+    )
+    return ManagedCertificates(manager.client, manager.clock, options, manager.metrics)

@@ -1,0 +1,1 @@
+"""Tables, calendars and time formatting for terminal output."""

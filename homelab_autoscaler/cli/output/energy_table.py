@@ -1,0 +1,81 @@
+"""The tables of the `energy` command. A dash marks an unknown value, and columns without values are omitted."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from rich.box import SIMPLE_HEAD
+from rich.console import Group as Stack
+from rich.table import Table
+from rich.text import Text
+
+from homelab_autoscaler.views.energy import EnergyPeriod
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from rich.console import RenderableType
+
+    from homelab_autoscaler.views.energy import ClaimEnergyRow, EnergyUsage, Figures
+
+_PERIOD_LABELS: Final = {EnergyPeriod.TODAY: "today", EnergyPeriod.WEEK: "7 days", EnergyPeriod.MONTH: "31 days"}
+_FIGURE_COLUMNS: Final = ("HOURS\nON", "HOURS\nUNKNOWN", "KWH", "SOURCE", "COST", "SAVED\nKWH", "SAVED")
+_UNKNOWN: Final = "-"
+
+
+def periods_table(title: str, usage_by_name: Mapping[str, EnergyUsage]) -> RenderableType:
+    """Return a table with one row per name and period, followed by explanatory notes."""
+    rows = [
+        (("" if index else name, _PERIOD_LABELS[period]), figures)
+        for name, energy in usage_by_name.items()
+        for index, (period, figures) in enumerate(energy.periods.items())
+    ]
+    zones = ", ".join(sorted({energy.time_zone for energy in usage_by_name.values() if energy.time_zone})) or "UTC"
+    notes = [f"Days of {zones}. Saved: against idling, by declared watts."]
+    if any(figures.partial for _, figures in rows):
+        notes.append("≥: some hours on have neither a meter nor spec.watts.idle.")
+    if any(figures.kwh is None and figures.on_hours is not None for _, figures in rows):
+        notes.append("For kWh without a meter, give the slot spec.watts.idle.")
+    if any(energy.since is None for energy in usage_by_name.values()):
+        notes.append("A machine's record begins when its phase or power next changes.")
+    return Stack(_figures_table((title, ""), rows), Text("\n".join(notes), style="dim"), Text())
+
+
+def claims_table(claims: Sequence[ClaimEnergyRow]) -> RenderableType:
+    """Return a table with one row per claim."""
+    rows = [((claim.name, claim.slot, claim.phase), claim.figures) for claim in claims]
+    return _figures_table(("CLAIM", "MACHINE", "PHASE"), rows) if rows else Text("no claims")
+
+
+def _figures_table(titles: Sequence[str], rows: Sequence[tuple[Sequence[str], Figures]]) -> Table:
+    table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False, collapse_padding=True, header_style="bold")
+    currencies = {figures.currency for _, figures in rows if figures.currency}
+    common_currency = currencies.pop() if len(currencies) == 1 else None
+    cells = [_figure_cells(figures, "" if common_currency else f" {figures.currency}") for _, figures in rows]
+    visible_columns = [
+        index for index in range(len(_FIGURE_COLUMNS)) if not index or any(row[index].strip(_UNKNOWN) for row in cells)
+    ]
+    for title in titles:
+        table.add_column(title, overflow="fold")
+    for title in (_FIGURE_COLUMNS[index] for index in visible_columns):
+        show_currency = common_currency and title in {"COST", "SAVED"}
+        table.add_column(f"{title}\n{common_currency}" if show_currency else title, justify="right", no_wrap=True)
+    for (names, _), row in zip(rows, cells, strict=True):
+        table.add_row(*map(Text, names), *(row[index] for index in visible_columns))
+    return table
+
+
+def _figure_cells(figures: Figures, currency: str) -> tuple[str, ...]:
+    return (
+        _format_number(figures.on_hours, 2),
+        _format_number(figures.unknown_hours, 2) if figures.unknown_hours else "",
+        ("≥" if figures.partial else "") + _format_number(figures.kwh, 3),
+        figures.source or _UNKNOWN,
+        _format_number(figures.cost, 2, currency),
+        _format_number(figures.saved_kwh, 3),
+        _format_number(figures.saved_cost, 2, currency),
+    )
+
+
+def _format_number(value: float | None, digits: int, unit: str = "") -> str:
+    return _UNKNOWN if value is None else f"{value:.{digits}f}{unit}"

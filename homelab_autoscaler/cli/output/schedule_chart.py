@@ -1,0 +1,224 @@
+"""Draws a schedule in the terminal, with one row per local day and one cell per 15 to 120 minutes.
+
+The chart is readable without colors and on ASCII-only terminals.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from collections import defaultdict
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, time, timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from rich.text import Text
+
+from homelab_api.conditions import sanitize_message
+from homelab_autoscaler.schedule.window import is_window_open, next_change
+from homelab_autoscaler.zones import next_offset_change, to_utc_second, utc_offset
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import date, tzinfo
+
+    from rich.console import Console, ConsoleOptions
+
+    from homelab_autoscaler.schedule.window import Calendar, ScheduleOverride
+
+_LABEL_WIDTH: Final = 11
+"""Width of the date at the start of each row."""
+_MIN_NOTE_WIDTH: Final = 16
+"""Minimum width of the note next to a row."""
+_CELL_MINUTES: Final = (15, 30, 60, 120)
+"""Possible minutes per cell. The smallest value that fits the terminal is used."""
+_MAX_REASON_LENGTH: Final = 100
+_DAY: Final = timedelta(days=1)
+
+
+class CellState(StrEnum):
+    """The state of a cell. The values appear in the legend."""
+
+    OPEN = "open"
+    PARTLY = "partly open"
+    KEPT_CLOSED = "kept closed"
+    CLOSED = "closed"
+    SKIPPED = "skipped by the clocks"
+
+
+_GLYPHS: Final = {
+    CellState.OPEN: ("█", "#", "green"),
+    CellState.PARTLY: ("▄", "+", "green"),
+    CellState.KEPT_CLOSED: ("x", "x", "yellow"),
+    CellState.CLOSED: ("·", ".", "dim"),
+    CellState.SKIPPED: (" ", " ", ""),
+}
+"""The Unicode character, the ASCII fallback and the style for each state."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleChart:
+    """A Rich renderable that shows a schedule, starting with the local day of `now`.
+
+    Attributes:
+        calendar: The parsed schedule.
+        now: The timezone-aware time to mark in the chart.
+        days: The number of days to show.
+        override: A manual override. It applies from `now` on.
+        is_current_time: Whether to label the mark as "now".
+    """
+
+    calendar: Calendar
+    now: datetime
+    days: int = 7
+    override: ScheduleOverride | None = None
+    is_current_time: bool = True
+
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> Iterator[Text]:
+        """Yield the hour axis, each day with its markers, and the legend."""
+        del console
+        cell_minutes = next(
+            (
+                cell_minutes
+                for cell_minutes in _CELL_MINUTES
+                if _LABEL_WIDTH + 1440 // cell_minutes + 2 + _MIN_NOTE_WIDTH <= options.max_width
+            ),
+            _CELL_MINUTES[-1],
+        )
+        glyph_index = 1 if options.ascii_only else 0
+        days = _cells_by_day(self, cell_minutes)
+        markers = _markers_by_day(self)
+        yield _hour_axis(cell_minutes)
+        for day, cells in days.items():
+            line = Text(f"{day:%a %d %b} ".ljust(_LABEL_WIDTH), style="bold" if day == self.today else "")
+            for cell in cells:
+                line.append(_GLYPHS[cell][glyph_index], _GLYPHS[cell][2])
+            yield from _with_note(line, self._exception_note(day), options.max_width)
+            for minute, text in markers[day]:
+                yield _marker_line(minute // cell_minutes, text, options.max_width, "^" if options.ascii_only else "▲")
+        legend_states = {cell for cells in days.values() for cell in cells} - {CellState.SKIPPED}
+        yield Text("")
+        yield Text("   ").join(
+            Text(f"{_GLYPHS[cell][glyph_index]} {cell}", _GLYPHS[cell][2])
+            for cell in CellState
+            if cell in legend_states
+        )
+
+    @property
+    def today(self) -> date:
+        """The date of `now` in the schedule's time zone."""
+        return self.now.astimezone(self.calendar.zone).date()
+
+    def _exception_note(self, day: date) -> str:
+        """Return the reason of the exception on this day, or "". Following days refer to the first row."""
+        exception = self.calendar.exception_on(day.toordinal())
+        if exception is None:
+            return ""
+        if day > self.today and self.calendar.exception_on(day.toordinal() - 1) is exception:
+            return "as above"
+        return sanitize_message(exception.reason, _MAX_REASON_LENGTH) or "exception"
+
+
+def _cells_by_day(chart: ScheduleChart, cell_minutes: int) -> dict[date, list[CellState]]:
+    """Return the cells of each day. KEPT_CLOSED means that an exception or override closes a regular window."""
+    regular = replace(chart, calendar=replace(chart.calendar, exceptions=()), override=None)
+    open_time, total_time = _cell_durations(chart, cell_minutes)
+    regular_open_time, _ = _cell_durations(regular, cell_minutes)
+
+    def cell_state(key: tuple[date, int]) -> CellState:
+        if not total_time[key]:
+            return CellState.SKIPPED
+        if open_time[key]:
+            return CellState.OPEN if open_time[key] == total_time[key] else CellState.PARTLY
+        return CellState.KEPT_CLOSED if regular_open_time[key] else CellState.CLOSED
+
+    days = [chart.today + number * _DAY for number in range(chart.days)]
+    return {day: [cell_state((day, number)) for number in range(1440 // cell_minutes)] for day in days}
+
+
+class _CellDurations(defaultdict["tuple[date, int]", timedelta]):
+    """Durations, keyed by local date and cell index."""
+
+    def __init__(self) -> None:
+        super().__init__(timedelta)
+
+
+def _cell_durations(chart: ScheduleChart, cell_minutes: int) -> tuple[_CellDurations, _CellDurations]:
+    """Return the open time and the total time of each cell. Totals vary when the UTC offset changes."""
+    open_time, total_time = _CellDurations(), _CellDurations()
+    for start, end, window_open in _segments(chart):
+        # The UTC offset is constant within a segment.
+        zone_offset = utc_offset(chart.calendar.zone, start)
+        local, local_end = start + zone_offset, end + zone_offset
+        while local < local_end:
+            cell = local.date(), (local.hour * 60 + local.minute) // cell_minutes
+            until = min(local_end, _midnight(local.date(), UTC) + timedelta(minutes=(cell[1] + 1) * cell_minutes))
+            total_time[cell] += until - local
+            open_time[cell] += (until - local) * window_open
+            local = until
+    return open_time, total_time
+
+
+def _segments(chart: ScheduleChart) -> Iterator[tuple[datetime, datetime, bool]]:
+    """Yield `(start, end, is_open)`, splitting the days where a window or the UTC offset changes."""
+    calendar, zone, now = chart.calendar, chart.calendar.zone, chart.now.astimezone(UTC)
+    start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
+    while start < end:
+        override = chart.override if start >= now else None
+        change = next_change(calendar, start, override)
+        until = min(end, change.at) if change else end
+        if start < now < until:
+            until = now
+        until = next_offset_change(zone, to_utc_second(start), until) or until
+        yield start, until, is_window_open(calendar, start, override)
+        start = until
+
+
+def _midnight(day: date, zone: tzinfo) -> datetime:
+    """Return the start of a local day, in UTC."""
+    return datetime.combine(day, time(), zone).astimezone(UTC)
+
+
+def _markers_by_day(chart: ScheduleChart) -> dict[date, list[tuple[int, str]]]:
+    """Return each day's markers as `(minute of the day, text)`: one for `now` and one per offset change."""
+    zone = chart.calendar.zone
+    local = chart.now.astimezone(zone)
+    markers = defaultdict(
+        list, {local.date(): [(local.hour * 60 + local.minute, f"{'now ' * chart.is_current_time}{local:%H:%M}")]}
+    )
+    start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
+    while (shift := next_offset_change(zone, start, end)) is not None:
+        before = shift + utc_offset(zone, start)
+        after = shift.astimezone(zone)
+        again = " again" if after.replace(tzinfo=UTC) < before else ""
+        time_format = (
+            "%H:%M" if before.time() != after.time() else "%a %H:%M"
+        )  # A time zone change can skip a whole day.
+        text = f"{before.strftime(time_format)} becomes {after.strftime(time_format)}{again}"
+        markers[before.date()].append((before.hour * 60 + before.minute, text))
+        start = shift
+    return markers
+
+
+def _hour_axis(cell_minutes: int) -> Text:
+    """Return the line of hour labels above the cells."""
+    step = 3 if cell_minutes <= 60 else 6
+    hours = "".join(str(hour).ljust(step * 60 // cell_minutes) for hour in range(0, 24, step))
+    return Text(" " * _LABEL_WIDTH + hours + "24", style="dim")
+
+
+def _marker_line(column: int, text: str, width: int, arrow: str) -> Text:
+    """Return a line with an arrow that points at a cell in the row above."""
+    position = _LABEL_WIDTH + column
+    if position + 2 + len(text) <= width:
+        return Text(" " * position + f"{arrow} {text}", style="cyan")
+    return Text(f"{text} {arrow}".rjust(position + 1), style="cyan")
+
+
+def _with_note(line: Text, note: str, width: int) -> Iterator[Text]:
+    """Yield the row with a note next to it. A long note wraps onto extra lines."""
+    column = len(line) + 2
+    parts = textwrap.wrap(note, max(width - column, _MIN_NOTE_WIDTH)) or [""]
+    yield line + Text(f"  {parts[0]}".rstrip(), style="yellow")
+    for part in parts[1:]:
+        yield Text(" " * column + part, style="yellow")

@@ -1,0 +1,183 @@
+"""The tables of the `status` command: all slots, and the machines that may still be powered on."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from rich.box import SIMPLE_HEAD
+from rich.table import Table
+from rich.text import Text
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Reason, SlotCondition
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.views.slot_summary import summarize_slots
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from rich.console import RenderableType
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+PHASE_STYLES: Final = {
+    "off": "dim",
+    "pending": "yellow",
+    "booting": "bright_yellow",
+    "ready": "bold green",
+    "draining": "magenta",
+    "reclaimed": "bold blue",
+}
+_POWER_LABELS: Final = {
+    "on": Text("● on", style="green"),
+    "on, not ready": Text("● on, not ready", style="yellow"),
+    "silent": Text("◌ silent", style="magenta"),
+    "off": Text("○ off", style="dim"),
+    "no node": Text("○ no node", style="dim"),
+    "unknown": Text("◌ unknown", style="magenta"),
+}
+
+
+def pool_table(snapshot: PoolSnapshot) -> Table:
+    """Return a table with one row per slot. Ages are relative to the time of the snapshot."""
+    table = Table(box=SIMPLE_HEAD, expand=True, pad_edge=False, header_style="bold")
+    for title, options in (
+        ("SLOT", {"min_width": 8, "no_wrap": True}),
+        ("PHASE", {"min_width": 9, "no_wrap": True}),
+        ("POWER", {"min_width": 5, "no_wrap": True}),
+        ("CLAIM", {"min_width": 15, "no_wrap": True}),
+        ("SINCE", {"min_width": 5, "justify": "right", "no_wrap": True}),
+    ):
+        table.add_column(title, **options)
+    table.add_column("WHY", ratio=1)
+    for view in summarize_slots(snapshot):
+        table.add_row(
+            view.slot,
+            Text(view.phase or "-", style=PHASE_STYLES.get(view.phase, "")),
+            _POWER_LABELS.get(view.power, Text("-")),
+            f"{view.claim}{' (withdrawn)' if view.claim_deleting else ''}" or Text("-", style="dim"),
+            format_age((snapshot.at - view.since).total_seconds()) if view.since else "-",
+            view.reason,
+        )
+    return table
+
+
+def format_age(seconds: float) -> str:
+    """Format a duration with at most two units, as kubectl does: `4s`, `3m12s`, `5h40m`, `2d3h`."""
+    total = max(0, int(seconds))
+    for unit_seconds, unit, small_unit_seconds, small_unit in (
+        (86400, "d", 3600, "h"),
+        (3600, "h", 60, "m"),
+        (60, "m", 1, "s"),
+    ):
+        if total >= unit_seconds:
+            remainder = total % unit_seconds // small_unit_seconds
+            return (
+                f"{total // unit_seconds}{unit}{remainder}{small_unit}"
+                if remainder
+                else f"{total // unit_seconds}{unit}"
+            )
+    return f"{total}s"
+
+
+ON: Final = "on"
+MAYBE: Final = "maybe"
+
+
+@dataclass(frozen=True, slots=True)
+class PoweredOnMachine:
+    """A machine that is not known to be off.
+
+    Attributes:
+        slot: The slot's name, or "" if no slot refers to the node any more.
+        node: The name of the Kubernetes node.
+        power: `on`, or `maybe` if the power state is unconfirmed.
+        reason: The evidence, as text for the user.
+    """
+
+    slot: str
+    node: str
+    power: str
+    reason: str
+
+
+def powered_on_machines(snapshot: PoolSnapshot) -> list[PoweredOnMachine]:
+    """Return the machines that are or may be on, with the confirmed ones first.
+
+    Users need this list before they remove a pool or the operator, because running machines stay on afterwards. It
+    includes nodes that have the operator's label but no slot, so it also works after the CRDs are deleted.
+    """
+    machines = [*_powered_on_slots(snapshot), *_orphaned_nodes(snapshot)]
+    return sorted(machines, key=lambda machine: (machine.power != ON, machine.slot, machine.node))
+
+
+def powered_on_table(snapshot: PoolSnapshot, namespace: str) -> RenderableType:
+    """Return the table for `status --on`, or a message if no machine is on."""
+    machines = powered_on_machines(snapshot)
+    if not machines:
+        return Text(f"no machine of namespace {namespace} is on, as far as the cluster can see")
+    table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
+    for title in ("SLOT", "NODE", "ON"):
+        table.add_column(title, no_wrap=True)
+    table.add_column("WHY")
+    for machine in machines:
+        table.add_row(machine.slot or "-", machine.node, machine.power, machine.reason)
+    return table
+
+
+def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
+    nodes = {node.name: node for node in snapshot.nodes}
+    for slot in snapshot.slots:
+        claims = [claim for claim in snapshot.claims if claim.slot_name == slot.name]
+        committed = [claim for claim in claims if claim.committed and claim.status.node_name]
+        node_name = next((claim.status.node_name for claim in committed), None) or slot.spec.kubernetes_node_name
+        node = nodes.get(node_name)
+        if wording.kubelet_reports_status(node):
+            yield PoweredOnMachine(slot.name, node_name, ON, _describe_running_node(node))
+            continue
+        reason = slot.spec.unsupported_reason or _reason_may_be_on(slot, node, claims, snapshot)
+        if reason:
+            yield PoweredOnMachine(slot.name, node_name, MAYBE, reason)
+
+
+def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim], snapshot: PoolSnapshot) -> str:
+    """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
+    jobs = [job for job in snapshot.jobs if (job.namespace, job_slot_name(job)) == (slot.namespace, slot.name)]
+    if any(needs_shutdown(claim, jobs, heartbeat_lost=False, record=PendingShutdown.read(slot)) for claim in claims):
+        return "a claim had it switched on, and no shutdown has proven since that it is off"
+    if find_orphaned_shutdown(slot, claims, jobs) is not None:
+        return "a claim that is gone had it switched on, and no shutdown has proven since that it is off"
+    if any(entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions):
+        return "its shutdown was never proven (PowerUnknown)"
+    if node is None:
+        return ""
+    keeps_node = slot.keeps_node(next((group for group in snapshot.groups if group.name == slot.group), None))
+    last_claim = slot.status.last_claim
+    if keeps_node and (last_claim is None or last_claim.reason is not Reason.MACHINE_GONE):
+        return ""
+    return "its node fell silent: off, hung or cut off from the cluster"
+
+
+def _describe_running_node(node: CoreNode | None) -> str:
+    power = wording.power_from_node(node, powered_off=False)
+    return "its node is Ready" if power is wording.KnownPower.ON else f"not usable: {wording.describe_not_ready(node)}"
+
+
+def _orphaned_nodes(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
+    """Yield the nodes that have the operator's label but that no slot or claim refers to."""
+    referenced = {slot.spec.kubernetes_node_name for slot in snapshot.slots}
+    referenced |= {claim.status.node_name for claim in snapshot.claims}
+    for node in snapshot.nodes:
+        if names.LABEL_NODE not in node.metadata.labels or node.name in referenced:
+            continue
+        label = node.metadata.labels[names.LABEL_NODE]
+        is_on = wording.kubelet_reports_status(node)
+        evidence = _describe_running_node(node) if is_on else "its node fell silent"
+        yield PoweredOnMachine(
+            "", node.name, ON if is_on else MAYBE, f"{evidence}, and no slot names it (it was {label})"
+        )

@@ -1,0 +1,62 @@
+"""Formats times, durations and schedule changes as English phrases."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.schedule.window import SEARCH_HORIZON, is_window_open, next_change
+
+if TYPE_CHECKING:
+    from datetime import datetime
+    from zoneinfo import ZoneInfo
+
+    from homelab_autoscaler.schedule.window import Calendar, ScheduleOverride
+
+_DAYS_PER_WEEK = 7
+
+
+def format_local_time(timestamp: datetime, zone: ZoneInfo, now: datetime | None) -> str:
+    """Format a time like `today at 18:00`, `Monday at 09:00` or `Monday, 4 January 2027 at 09:00`.
+
+    Args:
+        timestamp: The time to format.
+        zone: The time zone to show it in.
+        now: The current time, which enables relative day names. None always gives the full date.
+    """
+    local = timestamp.astimezone(zone)
+    days_ahead = -1 if now is None else local.toordinal() - now.astimezone(zone).toordinal()
+    if 0 <= days_ahead < _DAYS_PER_WEEK:
+        day = {0: "today", 1: "tomorrow"}.get(days_ahead, f"{local:%A}")
+    else:
+        day = f"{local:%A}, {local.day} {local:%B} {local.year}"
+    return f"{day} at {local:%H:%M}"
+
+
+def format_time_span(span: timedelta) -> str:
+    """Format a duration with at most two units, like `2 h 10 min`, `3 d 4 h` or `less than a minute`."""
+    minutes = (span + timedelta(seconds=30)) // timedelta(minutes=1)
+    if minutes < 1:
+        return "less than a minute"
+    days, hours, minutes = minutes // 1440, minutes // 60 % 24, minutes % 60
+    parts = [(days, "d"), (hours, "h")] if days else [(hours, "h"), (minutes, "min")]
+    return " ".join(f"{number} {unit}" for number, unit in parts if number)
+
+
+def describe_next_change(
+    calendar: Calendar, timestamp: datetime, override: ScheduleOverride | None, now: datetime | None
+) -> str:
+    """Describe a schedule's state and next change, like `open, closes today at 18:00, in 2 h 10 min`.
+
+    Args:
+        calendar: The parsed schedule.
+        timestamp: The time at which to evaluate it.
+        override: The manual override, if any.
+        now: The current time, or None if `timestamp` is not the current time.
+    """
+    state = "open" if is_window_open(calendar, timestamp, override) else "closed"
+    change = next_change(calendar, timestamp, override)
+    if change is None:
+        return f"{state}, and nothing changes that within {SEARCH_HORIZON.days} days"
+    verb, span = "opens" if change.opens else "closes", format_time_span(change.at - timestamp)
+    return f"{state}, {verb} {format_local_time(change.at, calendar.zone, now)}, {f'{span} later' if now is None else f'in {span}'}"

@@ -1,0 +1,58 @@
+"""Parses flags that name a future time, such as `--until` and `--for`."""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime, time, timedelta
+from typing import Final
+
+from homelab_api.meta import format_duration, parse_duration
+from homelab_autoscaler.cli.errors import UsageError
+
+_TIME_OF_DAY: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
+
+
+def parse_future_time(flag: str, text: str, now: datetime, max_ahead: timedelta) -> datetime:
+    """Parse a time of day (`18:00`), a duration from now (`2h`) or an RFC 3339 timestamp.
+
+    A time of day means its next occurrence in this computer's time zone. The result is truncated to seconds.
+
+    Args:
+        flag: The flag's name, for error messages.
+        text: The flag's value.
+        now: The current time.
+        max_ahead: How far in the future the result may be.
+
+    Raises:
+        UsageError: The value is malformed, in the past, or too far in the future.
+    """
+    parsed = _parse_time(text.strip(), now)
+    if parsed is None:
+        raise UsageError(
+            f'{flag}: "{text}" is not understood: give a time of day like 18:00, a length of time like 90m, or an '
+            "instant like 2026-03-04T18:00:00+01:00"
+        )
+    if parsed <= now:
+        raise UsageError(f"{flag}: {text} is past")
+    if parsed > now + max_ahead:
+        raise UsageError(f"{flag}: {text} is more than {format_duration(max_ahead)} ahead")
+    return parsed.replace(microsecond=0)
+
+
+def _parse_time(text: str, now: datetime) -> datetime | None:
+    time_of_day = _TIME_OF_DAY.fullmatch(text)
+    if time_of_day is not None:
+        today = now.astimezone().date()
+        days = (today + timedelta(days=ahead) for ahead in (0, 1, 2))
+        local_time = time(int(time_of_day[1]), int(time_of_day[2]))
+        # Look up the UTC offset for each day separately, because daylight saving time may change overnight.
+        return next(at for day in days if (at := datetime.combine(day, local_time).astimezone()) > now)
+    try:
+        return now + parse_duration(text)
+    except (ValueError, OverflowError):
+        pass
+    try:
+        parsed = datetime.fromisoformat(text)
+    except ValueError:
+        return None
+    return parsed if parsed.tzinfo is not None else None

@@ -1,0 +1,222 @@
+"""Report requests that the API server denies, and retry them with backoff.
+
+Every reconciler is wrapped in `DenialReportingReconciler`. A denial, for example by RBAC, a quota or a webhook, is not
+transient, so the reconcile is not retried immediately. After each reconcile, the slot and its claim get a `Refused`
+condition with the server's message, and each new denial is published as an event. If the status write is denied too,
+the event, the log and the metric still show the problem.
+
+See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Final, Protocol
+
+import structlog
+
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey, is_persistent_error
+from homelab_autoscaler.lifecycle.snapshot import responsible_claim
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Result
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.claim.status import ClaimStatusWriter
+    from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
+    from homelab_autoscaler.lifecycle.api_denials import ApiDenial, ApiDenials
+    from homelab_autoscaler.runtime import Clock, EventRecorder, Lister, Request
+
+log = structlog.get_logger(__name__)
+
+_MIN_RETRY_DELAY: Final = 1.0
+"""Minimum seconds before retrying a denied reconcile or a condition write that conflicted."""
+
+
+class _Reconciler(Protocol):
+    def reconcile(self, request: Request) -> Result | None: ...
+
+
+class DenialReporter:
+    """Maintains the `Refused` condition of slots and claims, and publishes the matching events."""
+
+    def __init__(
+        self,
+        *,
+        denials: ApiDenials,
+        slots: Lister[Node],
+        claims: Lister[NodeClaim],
+        slot_conditions: SlotConditionWriter,
+        claim_status: ClaimStatusWriter,
+        recorder: EventRecorder,
+    ) -> None:
+        self._denials = denials
+        self._slots = slots
+        self._claims = claims
+        self._slot_conditions = slot_conditions
+        self._claim_status = claim_status
+        self._events = recorder
+        self._published: dict[SlotKey, frozenset[tuple[str, str]]] = {}
+
+    def report(self, key: SlotKey) -> float | None:
+        """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
+        denials = self._denials.for_slot(key)
+        slot = self._slots.get(key.name, key.namespace)
+        claim = responsible_claim(find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}")))
+        if denials or key in self._published:
+            self._publish_new_denials(key, denials, slot, claim)
+        oldest = denials[0] if denials else None
+        message = self._denials.summary(key)
+        retry_delays: list[float] = []
+        if slot is not None:
+            change = self._condition_update(
+                _find_condition(slot.status.conditions, SlotCondition.REFUSED), oldest, message
+            )
+            if change is not None:
+                retry_delays += self._try_write(partial(self._slot_conditions.set, slot, change))
+        if claim is not None:
+            change = self._condition_update(claim.condition(ClaimCondition.REFUSED), oldest, message)
+            if change is not None:
+                retry_delays += self._try_write(partial(self._claim_status.set_conditions, claim, change))
+        return min(retry_delays, default=None)
+
+    def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
+        """Return the condition to write, or None if the existing one is up to date."""
+        active = existing if existing is not None and existing.status == "True" else None
+        if oldest is not None:
+            change = new_condition(SlotCondition.REFUSED, True, oldest.reason, message)
+            unchanged = active is not None and (active.reason, active.message) == (change.reason, change.message)
+            return None if unchanged else change
+        if active is not None and self._denials.is_warmed_up:
+            return new_condition(SlotCondition.REFUSED, False, "Accepted", "the API server takes our requests again")
+        return None
+
+    def _publish_new_denials(
+        self, key: SlotKey, denials: tuple[ApiDenial, ...], slot: Node | None, claim: NodeClaim | None
+    ) -> None:
+        """Publish an event on the slot and the claim for each denial that has not been published yet."""
+        current = frozenset((denial.request, denial.reason) for denial in denials)
+        published = self._published.get(key, frozenset())
+        if current:
+            self._published[key] = current | published
+        else:
+            del self._published[key]
+        for denial in denials:
+            if (denial.request, denial.reason) in published:
+                continue
+            log.warning(
+                "API server denied a request",
+                slot=key.name,
+                what=denial.request,
+                reason=denial.reason,
+                words=denial.message,
+            )
+            for obj in (slot, claim):
+                if obj is not None:
+                    self._events.event(obj, "Warning", events.REFUSED, denial.describe())
+
+    def _try_write(self, write: Callable[[], object]) -> list[float]:
+        """Run the write. Return a list with a retry delay if the object changed or is gone, else an empty list."""
+        try:
+            write()
+        except (ConflictError, NotFoundError):
+            return [_MIN_RETRY_DELAY]
+        except ApiError as error:
+            log.warning("failed to record an API denial in the status", error=str(error))
+        return []
+
+
+class DenialReportingReconciler:
+    """Wraps a reconciler to report its denied requests and to retry them with backoff."""
+
+    def __init__(
+        self,
+        *,
+        inner: _Reconciler,
+        controller: str,
+        key_for: Callable[[Request], SlotKey],
+        denials: ApiDenials,
+        reporter: DenialReporter,
+        clock: Clock,
+    ) -> None:
+        self._inner = inner
+        self._controller = controller
+        self._key_for = key_for
+        self._denials = denials
+        self._reporter = reporter
+        self._clock = clock
+
+    def reconcile(self, request: Request) -> Result:
+        """Run the wrapped reconciler, then report any denials, even if it raised an exception."""
+        key = self._key_for(request)
+        try:
+            with self._denials.tracking(key, self._controller):
+                result = self._run_inner(request, key)
+        finally:
+            report_delay = self._report(key)
+        delays = [
+            seconds
+            for seconds in (result.requeue_after, report_delay, self._denial_retry_delay(key))
+            if seconds is not None
+        ]
+        return Result(requeue_after=min(delays, default=None), priority=result.priority)
+
+    def _run_inner(self, request: Request, key: SlotKey) -> Result:
+        try:
+            return self._inner.reconcile(request) or Result()
+        except ApiError as error:
+            if not is_persistent_error(error):
+                raise
+            log.warning(
+                "reconcile stopped by an API denial", controller=self._controller, object=str(request), error=str(error)
+            )
+            retry_at = self._denials.next_retry_at(key) or self._clock.now() + timedelta(seconds=_MIN_RETRY_DELAY)
+            return Result(requeue_after=max(_MIN_RETRY_DELAY, (retry_at - self._clock.now()).total_seconds()))
+
+    def _denial_retry_delay(self, key: SlotKey) -> float | None:
+        """Return the seconds until a denied request should be retried or found unnecessary, or None."""
+        retry_at = None if key == GLOBAL_KEY else self._denials.next_retry_at(key, self._controller)
+        seconds = 0.0 if retry_at is None else (retry_at - self._clock.now()).total_seconds()
+        return max(_MIN_RETRY_DELAY, seconds) if seconds > 0.0 else None
+
+    def _report(self, key: SlotKey) -> float | None:
+        if key == GLOBAL_KEY or "/" in key.name:
+            return None
+        with self._denials.tracking(key, "teller"):
+            return self._reporter.report(key)
+
+
+GROUP_PREFIX: Final = "group/"
+"""Prefix of a Group's denial key. Slot names cannot contain a slash, so the keys cannot collide."""
+
+
+def group_denial_key(namespace: str, name: str) -> SlotKey:
+    """Return the key under which a Group's denials are tracked."""
+    return SlotKey(namespace, f"{GROUP_PREFIX}{name}")
+
+
+def schedule_denial_key(request: Request) -> SlotKey:
+    """Return the key for a ScheduledMachine's denials. The schedule controller reports those itself."""
+    return SlotKey(request.namespace, f"scheduledmachine/{request.name}")
+
+
+def node_denial_key(request: Request) -> SlotKey:
+    """Return the key for the denials of a Kubernetes node that has no slot."""
+    return SlotKey("", f"node/{request.name}")
+
+
+def slot_denial_key(request: Request) -> SlotKey:
+    """Return the key under which a slot's denials are tracked."""
+    return SlotKey(request.namespace, request.name)
+
+
+def _find_condition(conditions: list[Condition], condition_type: str) -> Condition | None:
+    return next((entry for entry in conditions if entry.type == condition_type), None)

@@ -1,0 +1,93 @@
+"""The Job monitor controller: follows each running startup or shutdown until it ends.
+
+It only reconciles slots that the slot controller has passed to `track`. Watch events trigger it, with polling as a
+fallback. The set of tracked slots is its only in-memory state. After a restart, the first reconcile of each slot
+rebuilds that set, so running operations resume.
+
+It is a separate controller so that running operations do not queue behind thousands of idle slots. See
+docs/design/state-machine.md.
+"""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from homelab_api.meta import KubeObject
+from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.runtime import Request, Result
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.monitor import OperationMonitor
+    from homelab_autoscaler.runtime import Clock
+
+T = TypeVar("T", bound=KubeObject)
+
+MIN_RETRY_DELAY: Final = 0.05
+"""Seconds before the first retry after a conflict. The cache needs a moment to see the other write."""
+MAX_RETRY_DELAY: Final = 5.0
+"""Maximum seconds between retries while API requests fail. A watch event usually comes sooner."""
+
+
+class JobMonitorReconciler:
+    """Reconciles the slots that have an operation in progress.
+
+    Args:
+        monitor: Advances an operation by one step.
+        clock: The manager's clock.
+        poll_interval: Maximum seconds between two steps.
+    """
+
+    def __init__(self, monitor: OperationMonitor, clock: Clock, poll_interval: float) -> None:
+        self._monitor = monitor
+        self._clock = clock
+        self._poll_interval = poll_interval
+        self._lock = threading.Lock()
+        self._tracked: set[Request] = set()
+        self._enqueue: Callable[[Request], None] | None = None
+
+    def attach(self, enqueue: Callable[[Request], None]) -> None:
+        """Connect the controller's queue. Until then, `track` records slots without enqueueing them."""
+        self._enqueue = enqueue
+
+    def track(self, namespace: str, name: str) -> None:
+        """Start tracking the slot's operation and reconcile it now."""
+        request = Request(namespace, name)
+        with self._lock:
+            self._tracked.add(request)
+        if self._enqueue is not None:
+            self._enqueue(request)
+
+    def only_tracked(self, mapper: Callable[[T], Iterable[Request]]) -> Callable[[T], list[Request]]:
+        """Wrap an event mapper so that it returns only tracked slots."""
+
+        def filtered_mapper(obj: T) -> list[Request]:
+            requests_for_object = mapper(obj)
+            with self._lock:
+                return [request for request in requests_for_object if request in self._tracked]
+
+        return filtered_mapper
+
+    def reconcile(self, request: Request) -> Result:
+        """Advance the slot's operation, and stop tracking the slot when the operation is over.
+
+        A concurrent `track` call is not lost. It enqueues another reconcile, which adds the slot again.
+        """
+        with self._lock:
+            self._tracked.add(request)
+        try:
+            requeue_at = self._monitor.step(request.namespace, request.name)
+        except LockHeldError as error:
+            return self._requeue_at(error.until)
+        if requeue_at is not None:
+            return self._requeue_at(requeue_at)
+        with self._lock:
+            self._tracked.discard(request)
+        return Result()
+
+    def _requeue_at(self, at: datetime) -> Result:
+        seconds = (at - self._clock.now()).total_seconds()
+        return Result(requeue_after=min(self._poll_interval, max(MIN_RETRY_DELAY, seconds)))

@@ -1,0 +1,71 @@
+"""The controller that ends a power cycle test and restores the machine's previous claim.
+
+The `rehearse` command only records when the test ends, so the cleanup is the same if the command is interrupted. A
+machine that was off before the test needs no action, because the test's claim expires.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
+from homelab_autoscaler.runtime import Result
+from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Call
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.runtime import Client, Clock, Request
+    from homelab_autoscaler.settings import Settings
+
+
+class PowerCycleTestReconciler:
+    """Reconciles slots that have the `rehearsal` annotation."""
+
+    def __init__(self, client: Client, clock: Clock, settings: Settings, snapshots: CachedSnapshotReader) -> None:
+        self._client = client
+        self._clock = clock
+        self._settings = settings
+        self._snapshots = snapshots
+        self._factory = ClaimFactory(client, clock, settings)
+
+    def reconcile(self, request: Request) -> Result:
+        """Restore the previous claim when the test is over, then remove the annotation.
+
+        In this order, a crash between the two writes cannot lose the claim.
+        """
+        snapshot = self._snapshots.read(request.namespace, request.name)
+        if snapshot is None or names.ANNOTATION_REHEARSAL not in snapshot.slot.metadata.annotations:
+            return Result()
+        read_at = self._clock.monotonic()
+        slot = self._client.get(Node, request.name, request.namespace)
+        test = PowerCycleTestAnnotation.read(slot)
+        if test is not None and not snapshot.is_reclaimed and not slot.deleting:
+            if test.is_active(snapshot.now):
+                return Result(requeue_after=(test.until - snapshot.now).total_seconds())
+            if test.previous_call is not None and not self._restore_claim(snapshot, slot, test.previous_call, read_at):
+                return Result(requeue_after=self._settings.finalizer_poll)
+        patch_slot_metadata(self._client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
+        return Result()
+
+    def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, call: Call, read_at: float) -> bool:
+        """Ensure that a claim requests the machine. Return False if that is not possible yet.
+
+        A released claim may still be terminating. Claims are read uncached, because the cache may not show the release
+        yet.
+        """
+        active = [claim for claim in list_claims_for_slots(self._client, slot.namespace, {slot.name}) if claim.active]
+        if active:
+            return any(claim.wants_machine for claim in active)
+        provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
+        request = ClaimRequest(call, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
+        try:
+            self._factory.create(slot, request, read_at=read_at)
+        except SlotUnavailableError:
+            return False
+        return True

@@ -1,0 +1,117 @@
+"""The agent controller: enables the reclaim agent on nodes with `killIfCommands`, and on no others."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
+from homelab_autoscaler.controllers.slot.conditions import find_older_slot
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
+from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.runtime import Result
+from homelab_autoscaler.schedule.validation import validate_patterns
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+    from homelab_autoscaler.reclaim.eject import ReclaimProtection
+    from homelab_autoscaler.runtime import EventRecorder, Lister, Request
+
+_NOT_INSTALLED_RETRY_INTERVAL = 3600.0
+
+
+class AgentReconciler:
+    """Reconciles each node's agent label and agent ConfigMap.
+
+    Args:
+        cluster_api_schedules: Returns the ScheduledMachines that use Cluster API for a node name.
+    """
+
+    def __init__(
+        self,
+        *,
+        recorder: EventRecorder,
+        nodes: Lister[CoreNode],
+        slots: Lister[Node],
+        snapshots: CachedSnapshotReader,
+        cluster_api_schedules: Callable[[str], Sequence[ScheduledMachine]],
+        agent_config: AgentConfigWriter,
+        protection: ReclaimProtection,
+    ) -> None:
+        self._events = recorder
+        self._nodes = nodes
+        self._slots = slots
+        self._snapshots = snapshots
+        self._cluster_api_schedules = cluster_api_schedules
+        self._agent_config = agent_config
+        self._protection = protection
+
+    def reconcile(self, request: Request) -> Result:
+        """Update the agent configuration of one node."""
+        node = self._nodes.get(request.name)
+        if node is None:
+            return Result()
+        node_slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
+        snapshot = self._snapshots.read(slot.namespace, slot.name) if slot is not None else None
+        if slot is not None:
+            self._warn_invalid_patterns(slot)
+        source, configured = _desired_patterns(node, snapshot, self._cluster_api_schedules(node.name))
+        # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
+        valid = [pattern for pattern in configured if not any(validate_patterns([pattern]))]
+        desired = () if self._protection.protection_reason(node, slot) else valid
+        if self._agent_config.sync(node, desired) or source is None:
+            return Result(requeue_after=self._protection.recheck_after(node.name) if configured else None)
+        message = (
+            "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
+        )
+        self._events.event(
+            source, "Warning", events.AGENT_NOT_INSTALLED, message, dedupe=(), window=_NOT_INSTALLED_RETRY_INTERVAL
+        )
+        return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)
+
+    def _warn_invalid_patterns(self, slot: Node) -> None:
+        """Publish an event for each invalid pattern of a slot. A ScheduledMachine uses a condition instead."""
+        for error in validate_patterns(slot.spec.kill_if_commands):
+            message = f"{error}; it is not looked for"
+            self._events.event(slot, "Warning", MachineReason.INVALID_SPEC, message, dedupe=(message,))
+
+
+def _desired_patterns(
+    node: CoreNode, snapshot: SlotSnapshot | None, machines: Sequence[ScheduledMachine]
+) -> tuple[Node | ScheduledMachine | None, Sequence[str]]:
+    """Return the object that configures the node's agent, and the patterns to watch for now.
+
+    A slot takes precedence over a ScheduledMachine that uses Cluster API.
+    """
+    if snapshot is not None and (snapshot.has_machine_owner or snapshot.is_reclaimed):
+        return snapshot.slot, reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()
+    machine_uid = node.metadata.annotations.get(ANNOTATION_MACHINE_UID)
+    machine = next((machine for machine in machines if machine.uid == machine_uid), None)
+    if machine is None or is_capi_reclaimed(machine) or read_reclaim_request(node) is not None:
+        return machine, ()
+    return machine, machine.spec.kill_if_commands or ()
+
+
+def reclaim_patterns(snapshot: SlotSnapshot) -> tuple[str, ...]:
+    """Return the `killIfCommands` of the slot and its ScheduledMachines, without duplicates."""
+    commands = [*snapshot.slot.spec.kill_if_commands]
+    for machine in snapshot.schedules:
+        commands += machine.spec.kill_if_commands or ()
+    return tuple(dict.fromkeys(commands))
+
+
+def _should_run_agent(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine is reclaimable and is in its pool or returning to it."""
+    return (
+        snapshot.has_machine_owner
+        and not snapshot.slot.deleting
+        and (not snapshot.is_reclaimed or snapshot.is_returning)
+    )

@@ -1,0 +1,250 @@
+"""The NodeReclaim controller: ejects a machine's pods, keeps the machine reclaimed, then returns it.
+
+The current stage depends on whether the slot records the reclaim as carried out, and whether the NodeReclaim is being
+deleted. `status.phase` only reports the stage. This controller sends no power commands. The only Job that it runs is
+the slot's `reclaimPodSpec`.
+
+See docs/design/reclaim.md.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import merge_conditions
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import NodeReclaim, ReclaimPhase, ReclaimSource
+from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.reclaim.request import clear_request
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
+from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, is_already_handled, read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from homelab_api.core import CoreNode
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
+    from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
+    from homelab_autoscaler.reclaim.restore import Restorer
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+
+_POLL_INTERVAL: Final = 0.5
+_CLAIM_WAIT: Final = timedelta(seconds=5)
+"""How long a returned machine waits for a new claim before its NodeReclaim is removed."""
+_REMINDER_INTERVAL: Final = timedelta(days=1)
+
+
+class ReclaimReconciler:
+    """Reconciles NodeReclaims."""
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        clock: Clock,
+        recorder: EventRecorder,
+        reclaims: Lister[NodeReclaim],
+        nodes: Lister[CoreNode],
+        snapshots: CachedSnapshotReader,
+        ejection: Ejector,
+        leave_jobs: LeaveJobRunner,
+        restorer: Restorer,
+        protection: ReclaimProtection,
+    ) -> None:
+        self._client = client
+        self._clock = clock
+        self._events = recorder
+        self._reclaims = reclaims
+        self._nodes = nodes
+        self._snapshots = snapshots
+        self._ejection = ejection
+        self._leave_jobs = leave_jobs
+        self._restorer = restorer
+        self._protection = protection
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile one NodeReclaim."""
+        reclaim = self._reclaims.get(request.name, request.namespace)
+        if reclaim is None:
+            return Result()
+        snapshot = self._snapshots.read(request.namespace, request.name)
+        has_finalizer = names.FINALIZER_RECLAIM in reclaim.metadata.finalizers
+        # The slot is gone. An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up
+        # again.
+        if snapshot is None:
+            if reclaim.deleting and has_finalizer:
+                node = self._nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CLOSED_NODE, ""))
+                if node is not None:
+                    self._restorer.clean_up_node(node)
+                self._remove_finalizer(reclaim)
+            return Result()
+        if not has_finalizer:
+            if reclaim.deleting:
+                return Result()
+            new_annotations = {names.ANNOTATION_CLOSED_NODE: snapshot.node_name}
+            reclaim = self._patch_finalizers(
+                reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], new_annotations
+            )
+        if snapshot.node is not None and (
+            protection_reason := snapshot.namespace_conflict
+            or self._protection.protection_reason(snapshot.node, snapshot.slot)
+        ):
+            return self._handle_protected_node(snapshot, reclaim, protection_reason)
+        if not snapshot.is_reclaim_complete(reclaim):
+            return self._eject(snapshot, reclaim)
+        return self._return_machine(snapshot, reclaim) if reclaim.deleting else self._keep_reclaimed(snapshot, reclaim)
+
+    def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+        """Advance the ejection, and record the request as handled on the slot when it is done."""
+        if reclaim.deleting and snapshot.was_ejected(reclaim):
+            # The owner made a new request during the return. That request blocks power commands and gets its own
+            # NodeReclaim.
+            self._remove_finalizer(reclaim)
+            return Result()
+        if (
+            reclaim.spec.source is ReclaimSource.POWER_BUTTON
+            and snapshot.reclaim_request is not None
+            and not reclaim.deleting
+        ):
+            # The request controller is about to convert this into an agent reclaim, which does more.
+            return Result(requeue_after=_POLL_INTERVAL)
+        node_uid, requested_at = _request_to_handle(snapshot, reclaim)
+        progress = self._ejection.eject(
+            snapshot, reclaim, f"{node_uid}/{requested_at}" if requested_at else reclaim.uid
+        )
+        # Write the conditions before recording the request as handled. No reconcile computes them after that, so a
+        # crash would lose them.
+        self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
+        if not progress.done:
+            return Result(requeue_after=_POLL_INTERVAL)
+        self._ejection.keep_empty(snapshot, recorded=False)
+        recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
+        handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
+        patch_slot_metadata(self._client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
+        reclaim_request = read_reclaim_request(snapshot.node)
+        if (
+            snapshot.node is not None
+            and reclaim_request is not None
+            and reclaim_request.identity == f"{node_uid}/{requested_at}"
+        ):
+            clear_request(self._client, snapshot.node)
+        self._ejection.forget(reclaim)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
+        message = f"the machine is its owner's: {reclaim.spec.reason or 'no reason given'}"
+        self._events.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
+        return Result(requeue_after=_POLL_INTERVAL)
+
+    def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+        """Keep pods and Jobs off the machine until its owner returns it.
+
+        An owner who reclaimed the machine by pressing its power button returns it by powering it off.
+        """
+        if reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.decision_input().off_confirmed:
+            with contextlib.suppress(NotFoundError, ConflictError):
+                self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+            return Result()
+        self._clear_handled_request(snapshot)
+        self._ejection.delete_power_jobs(snapshot)
+        self._ejection.keep_empty(snapshot, recorded=True)
+        progress = self._leave_jobs.reconcile(snapshot, reclaim)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
+        reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
+        if snapshot.now >= reclaimed_at + _REMINDER_INTERVAL:
+            message = f"the machine is its owner's since {format_time(reclaimed_at)}; {return_hint(snapshot.slot.name)}"
+            self._events.event(
+                snapshot.slot,
+                "Normal",
+                events.STILL_HELD,
+                message,
+                dedupe=(),
+                window=_REMINDER_INTERVAL.total_seconds(),
+            )
+        delays = [_REMINDER_INTERVAL.total_seconds()]
+        if progress.requeue_at is not None:
+            delays.append(max(0.01, (progress.requeue_at - snapshot.now).total_seconds()))
+        return Result(requeue_after=min(delays))
+
+    def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+        """Return the machine to its pool, as soon as it has a claim or after a short wait without one."""
+        deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
+        self._restorer.restore(snapshot, deleted_at)
+        self._clear_handled_request(snapshot)
+        self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, ())
+        remaining = (deleted_at + _CLAIM_WAIT - snapshot.now).total_seconds()
+        if remaining > 0 and not any(claim.wants_machine for claim in snapshot.claims):
+            return Result(requeue_after=remaining)
+        self._remove_finalizer(reclaim)
+        self._events.event(snapshot.slot, "Normal", events.MACHINE_RETURNED, "its owner gave the machine back")
+        return Result()
+
+    def _handle_protected_node(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, protection_reason: str) -> Result:
+        """Block power commands but eject nothing, because the node is protected or owned by another namespace."""
+        if reclaim.deleting:
+            self._remove_finalizer(reclaim)
+            return Result()
+        message = f"{protection_reason}: nothing is ejected from it; no power command is sent"
+        self._events.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=())
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, ())
+        return Result(requeue_after=self._protection.recheck_after(snapshot.node_name))
+
+    def _clear_handled_request(self, snapshot: SlotSnapshot) -> None:
+        """Remove the node annotations of a request that has already been carried out."""
+        reclaim_request = read_reclaim_request(snapshot.node)
+        if (
+            snapshot.node is not None
+            and reclaim_request is not None
+            and is_already_handled(reclaim_request, snapshot.slot)
+        ):
+            clear_request(self._client, snapshot.node)
+
+    def _update_status(
+        self, reclaim: NodeReclaim, phase: ReclaimPhase, snapshot: SlotSnapshot, changes: Iterable[Condition]
+    ) -> None:
+        merged = merge_conditions(reclaim.status.conditions, changes, snapshot.now)
+        status = {
+            "phase": phase.value,
+            "nodeName": snapshot.node_name,
+            "conditions": [entry.to_json() for entry in merged],
+            "observedGeneration": reclaim.metadata.generation,
+        }
+        self._client.patch_status(reclaim, status)
+
+    def _remove_finalizer(self, reclaim: NodeReclaim) -> None:
+        self._patch_finalizers(
+            reclaim, [entry for entry in reclaim.metadata.finalizers if entry != names.FINALIZER_RECLAIM]
+        )
+
+    def _patch_finalizers(
+        self, reclaim: NodeReclaim, finalizers: list[str], new_annotations: Mapping[str, str] | None = None
+    ) -> NodeReclaim:
+        metadata = {
+            "uid": reclaim.uid,
+            "resourceVersion": reclaim.metadata.resource_version,
+            "finalizers": finalizers or None,
+            **({"annotations": new_annotations} if new_annotations else {}),
+        }
+        return self._client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+
+
+def return_hint(slot_name: str) -> str:
+    """Return the hint that tells a user how to return the machine."""
+    return f"`homelab-autoscaler return {slot_name}` gives it back"
+
+
+def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> tuple[str, str]:
+    """Return the node UID and timestamp of the request to carry out. Either can be "" for a manual reclaim.
+
+    This is normally the latest request on the node. A NodeReclaim that is being deleted only handles its original
+    request, so that a newer one is not dropped along with it.
+    """
+    latest = snapshot.reclaim_request
+    if latest is None or not latest.has_timestamp or reclaim.deleting:
+        return reclaim.spec.node_uid, reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
+    return latest.node_uid, latest.requested_at

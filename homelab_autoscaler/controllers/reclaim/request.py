@@ -1,0 +1,142 @@
+"""The reclaim request controller: turns the reclaim annotations on a node into a NodeReclaim.
+
+Power commands are already blocked from the moment the annotations are written (see `SlotSnapshot.is_reclaimed`). A malformed
+reason or timestamp never prevents the reclaim. See docs/design/reclaim.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import ObjectMeta
+from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
+from homelab_autoscaler.controllers.slot.conditions import find_older_slot
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
+from homelab_autoscaler.reclaim.request import clear_request, set_request_time
+from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, Result
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.reclaim_request import is_already_handled, read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from homelab_api.core import CoreNode
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
+    from homelab_autoscaler.reclaim.eject import ReclaimProtection
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+    from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
+
+_RETRY_DELAY: Final = 0.5
+_UNHANDLED_EVENT_INTERVAL: Final = 86400.0
+
+
+class ReclaimRequestReconciler:
+    """Reconciles Kubernetes nodes that have a reclaim request.
+
+    Args:
+        cluster_api_schedules: Returns the ScheduledMachines that use Cluster API for a node name. The schedule
+            controller carries out their requests unless they are rejected here.
+    """
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        clock: Clock,
+        recorder: EventRecorder,
+        nodes: Lister[CoreNode],
+        slots: Lister[Node],
+        snapshots: CachedSnapshotReader,
+        cluster_api_schedules: Callable[[str], Sequence[KubeObject]],
+        protection: ReclaimProtection,
+    ) -> None:
+        self._client = client
+        self._clock = clock
+        self._events = recorder
+        self._nodes = nodes
+        self._slots = slots
+        self._snapshots = snapshots
+        self._cluster_api_schedules = cluster_api_schedules
+        self._protection = protection
+
+    def reconcile(self, request: Request) -> Result:
+        """Accept, reject or clear the node's reclaim request."""
+        node = self._nodes.get(request.name)
+        reclaim_request = read_reclaim_request(node)
+        if node is None or reclaim_request is None:
+            return Result()
+        node_slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
+        snapshot = self._snapshots.read(slot.namespace, slot.name) if slot is not None else None
+        if snapshot is None or not snapshot.has_machine_owner:
+            machines = self._cluster_api_schedules(node.name)
+            if not machines:
+                self._warn_unhandled(node, reclaim_request)
+            elif protection_reason := self._protection.protection_reason(node):
+                self._reject(node, reclaim_request, protection_reason, machines)
+            return Result()
+        if is_already_handled(reclaim_request, snapshot.slot):
+            clear_request(self._client, node)
+            return Result()
+        if protection_reason := self._protection.protection_reason(node, snapshot.slot):
+            self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])
+            return Result()
+        if not reclaim_request.has_timestamp:
+            set_request_time(self._client, node, self._clock.now())
+            return Result()
+        return self._ensure_node_reclaim(snapshot, reclaim_request)
+
+    def _reject(
+        self, node: CoreNode, reclaim_request: ReclaimRequest, protection_reason: str, related: Sequence[KubeObject]
+    ) -> None:
+        message = f"{protection_reason}: the request ({reclaim_request.reason}) is refused"
+        for obj in (*related, node):
+            self._events.event(obj, "Warning", events.NODE_PROTECTED, message)
+        clear_request(self._client, node)
+
+    def _ensure_node_reclaim(self, snapshot: SlotSnapshot, reclaim_request: ReclaimRequest) -> Result:
+        """Create the NodeReclaim for a request. If an earlier one is being deleted, wait until it is gone."""
+        existing = snapshot.reclaim
+        if existing is not None and existing.deleting:
+            return Result(requeue_after=_RETRY_DELAY)
+        spec = NodeReclaimSpec(
+            slot_ref=SlotRef(name=snapshot.slot.name),
+            node_uid=reclaim_request.node_uid,
+            reason=reclaim_request.reason,
+            requested_at=annotation_values.read_time(reclaim_request.requested_at),
+            source=ReclaimSource.AGENT,
+            scheduled_machine=snapshot.schedules[0].name if snapshot.schedules else None,
+        )
+        reclaim_annotations = {names.ANNOTATION_RECLAIM_REQUESTED_AT: reclaim_request.requested_at}
+        if existing is None:
+            metadata = ObjectMeta(
+                name=snapshot.slot.name, namespace=snapshot.slot.namespace, annotations=reclaim_annotations
+            )
+            try:
+                self._client.create(NodeReclaim(metadata=metadata, spec=spec))
+            except AlreadyExistsError:
+                return Result(requeue_after=_RETRY_DELAY)
+        elif existing.spec.source is ReclaimSource.POWER_BUTTON:
+            # The owner powered the machine on manually and is now using it. Convert the NodeReclaim into a regular one.
+            body = {"metadata": {"uid": existing.uid, "annotations": reclaim_annotations}, "spec": spec.to_json()}
+            self._client.patch(NodeReclaim, existing.name, existing.namespace, MergePatch(body))
+        return Result()
+
+    def _warn_unhandled(self, node: CoreNode, reclaim_request: ReclaimRequest) -> None:
+        """Warn that no slot or ScheduledMachine handles the request. The annotations stay on the node."""
+        message = (
+            f"the request to give the machine back ({reclaim_request.reason}) is not followed: no slot or ScheduledMachine with "
+            "killIfCommands stands for this node"
+        )
+        self._events.event(
+            node,
+            "Warning",
+            events.RECLAIM_UNHEARD,
+            message,
+            dedupe=(reclaim_request.identity,),
+            window=_UNHANDLED_EVENT_INTERVAL,
+        )

@@ -1,0 +1,204 @@
+"""The ScheduledMachine controller: adds and removes machines according to their schedule.
+
+Each reconcile observes the time and the machine, finds the matching rule in the schedule's decision table, runs one
+step and updates the status. It then requeues for the next scheduled change and otherwise relies on watch events.
+
+The API is compatible with https://github.com/finos/5-spot. See docs/design/schedules.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1alpha1 import (
+    ANNOTATION_ABANDON,
+    FINALIZER,
+    MachinePhase,
+    MachineReason,
+    Mode,
+    ScheduledMachine,
+)
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.runtime import ApiError, MergePatch, Result
+from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
+from homelab_autoscaler.schedule.status import build_schedule_status
+from homelab_autoscaler.schedule.table import ScheduleAction
+from homelab_autoscaler.schedule.window import format_window_time
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+    from homelab_autoscaler.schedule.backend.base import ScheduleBackend
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+    from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
+
+_CLOSING_NOTICE: Final = timedelta(minutes=10)
+"""How long before a window closes an event announces it."""
+_DAY_SECONDS: Final = 86400.0
+_WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
+
+
+class ScheduledMachineReconciler:
+    """Reconciles ScheduledMachines.
+
+    Args:
+        slot_backend: The backend for ScheduledMachines that have a `slotRef`.
+        cluster_api_backend: The backend for all other ScheduledMachines.
+        upstream_controller: Detects whether the 5-spot controller is managing these objects.
+    """
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        clock: Clock,
+        recorder: EventRecorder,
+        machines: Lister[ScheduledMachine],
+        evaluator: ScheduleStateCache,
+        slot_backend: ScheduleBackend,
+        cluster_api_backend: ScheduleBackend,
+        upstream_controller: FiveSpotDetector,
+    ) -> None:
+        self._client = client
+        self._clock = clock
+        self._events = recorder
+        self._machines = machines
+        self._evaluator = evaluator
+        self._slot_backend = slot_backend
+        self._cluster_api_backend = cluster_api_backend
+        self._upstream_controller = upstream_controller
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile one ScheduledMachine."""
+        machine = self._machines.get(request.name, request.namespace)
+        if machine is None:
+            return Result()
+        try:
+            return self._reconcile_machine(machine)
+        except ApiError as error:
+            if is_persistent_error(error):
+                # Publish an event, because the denied request may be the status write itself.
+                message = f"the API server refuses: {error.message}"
+                self._events.event(machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_DAY_SECONDS)
+            raise
+
+    def _reconcile_machine(self, machine: ScheduledMachine) -> Result:
+        now = self._clock.now()
+        conflict_message = self._upstream_controller.active_controller(now)
+        if conflict_message is not None and machine.spec.slot_ref is None:
+            # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
+            self._events.event(
+                machine, "Warning", MachineReason.ANOTHER_CONTROLLER, conflict_message, dedupe=(), window=_DAY_SECONDS
+            )
+            return Result(requeue_after=self._upstream_controller.recheck_interval.total_seconds())
+        if FINALIZER not in machine.metadata.finalizers:
+            if not machine.deleting:
+                self._patch_finalizers(machine, [*machine.metadata.finalizers, FINALIZER])
+            return Result()
+        backend = self._slot_backend if machine.spec.slot_ref is not None else self._cluster_api_backend
+        inputs = build_schedule_snapshot(machine, self._evaluator.get(machine, now), backend.observe(machine, now), now)
+        if conflict_message is None:
+            outcome = self._run_step(backend, inputs)
+        else:
+            requeue_at = now + self._upstream_controller.recheck_interval
+            outcome = BackendResult(
+                done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
+            )
+        if inputs.rule.action is ScheduleAction.REMOVE and (outcome.done or _is_abandoned(machine)):
+            self._patch_finalizers(machine, [entry for entry in machine.metadata.finalizers if entry != FINALIZER])
+            return Result()
+        if not outcome.defer_status:
+            self._update_status(inputs, outcome)
+        return _requeue_result(inputs, outcome)
+
+    def _run_step(self, backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:
+        """Run one step. A denial by the API server becomes a failed outcome with the server's message."""
+        if inputs.has_unrecorded_shutdown:
+            # Before acting, record in the status that the schedule started this shutdown, and when.
+            return BackendResult(done=False, requeue_at=inputs.now)
+        try:
+            return _dispatch_step(backend, inputs)
+        except ApiError as error:
+            if not is_persistent_error(error):
+                raise
+            return BackendResult(done=False, error=f"the API server refuses: {error.message}")
+
+    def _patch_finalizers(self, machine: ScheduledMachine, finalizers: list[str]) -> None:
+        metadata = {
+            "uid": machine.uid,
+            "resourceVersion": machine.metadata.resource_version,
+            "finalizers": finalizers or None,
+        }
+        self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+
+    def _update_status(self, inputs: ScheduleSnapshot, outcome: BackendResult) -> None:
+        machine, update = inputs.machine, build_schedule_status(inputs, outcome)
+        self._client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
+        if machine.status.phase is not update.phase:
+            message = f"{machine.status.phase or 'new'} -> {update.phase}: {update.message}"
+            self._events.event(
+                machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
+            )
+        next_change, calendar = inputs.schedule.change, inputs.schedule.calendar
+        if (
+            inputs.rule.action is ScheduleAction.MAINTAIN
+            and next_change
+            and calendar
+            and next_change.at - _CLOSING_NOTICE <= inputs.now
+        ):
+            message = f"its window closes {format_window_time(next_change.at, calendar.zone)}"
+            dedupe_key = (str(next_change.at),)
+            self._events.event(
+                machine,
+                "Normal",
+                MachineReason.WINDOW_CLOSES,
+                message,
+                dedupe=dedupe_key,
+                window=_CLOSING_NOTICE.seconds,
+            )
+
+
+def _dispatch_step(backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:  # noqa: PLR0911 - one return per step
+    """Call the backend method for the matching rule's step."""
+    machine, observed, now = inputs.machine, inputs.observed, inputs.now
+    match inputs.rule.action:
+        case ScheduleAction.CREATE:
+            blocked = inputs.schedule.blocking_error
+            return BackendResult(done=False, error=blocked) if blocked else backend.create(machine, observed, now)
+        case ScheduleAction.RECLAIM:
+            return backend.reclaim(machine, observed, now)
+        case ScheduleAction.MAINTAIN:
+            return backend.maintain(machine, observed, now)
+        case ScheduleAction.END if inputs.in_grace_period:
+            return BackendResult(done=False, requeue_at=inputs.timestamps.grace_ends_at)
+        case ScheduleAction.END | ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL:
+            return backend.remove(machine, observed, inputs.removal, now)
+        case ScheduleAction.REMOVE:
+            outcome = backend.remove(machine, observed, inputs.removal, now)
+            return backend.clean_up(machine, observed, now) if outcome.done else outcome
+        case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
+            window_requests_machine = (
+                inputs.schedule.is_open and machine.spec.mode is Mode.ALWAYS and inputs.timestamps.skip_until is None
+            )
+            return backend.track_reclaim(machine, observed, now, window_open=window_requests_machine)
+        case _:
+            return BackendResult()
+
+
+def _is_abandoned(machine: ScheduledMachine) -> bool:
+    """Return whether a user has allowed the object to be deleted although its machine still exists."""
+    return machine.metadata.annotations.get(ANNOTATION_ABANDON) == machine.uid
+
+
+def _requeue_result(inputs: ScheduleSnapshot, outcome: BackendResult) -> Result:
+    """Requeue for the next time-based change. Watch events cover all other changes."""
+    time, now = inputs.schedule, inputs.now
+    change_at = time.change.at if time.change is not None else None
+    notice_at = change_at - _CLOSING_NOTICE if change_at is not None and time.is_open else None
+    due = [at for at in (time.valid_until, notice_at, inputs.timestamps.skip_until) if at is not None and at > now]
+    if outcome.requeue_at is not None:
+        due.append(outcome.requeue_at)
+    return Result(requeue_after=max(0.0, (min(due) - now).total_seconds()) if due else None)

@@ -1,0 +1,314 @@
+"""Validate a slot's configuration, and build and write its status conditions.
+
+The validating webhook enforces the same rules. They are checked again here because the webhook may have been down, or
+the objects may have been applied in a different order.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import merge_conditions, new_condition
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
+from homelab_autoscaler.claim.status import publish_condition_warnings
+from homelab_autoscaler.lifecycle import annotation_repair
+from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.phase import describe_deletion
+from homelab_autoscaler.phase.energy import power_unknown_since
+from homelab_autoscaler.pool_policy import conflicting_taints
+from homelab_autoscaler.slot.job_identity import job_type
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.pod_policy import PodPolicy
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder
+    from homelab_autoscaler.settings import Settings
+
+_NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
+
+
+def find_config_error(snapshot: SlotSnapshot, node_slots: Iterable[Node], policy: PodPolicy) -> Condition | None:
+    """Return the condition that explains why no operation may run for the slot, or None if it is valid.
+
+    Args:
+        snapshot: The slot's snapshot.
+        node_slots: All slots with the same `kubernetesNodeName`.
+        policy: What the Jobs of slots may use.
+    """
+    slot = snapshot.slot
+    if not slot.group and not slot.deleting:
+        return new_condition(
+            SlotCondition.UNKNOWN_GROUP,
+            True,
+            "NoGroupLabel",
+            'label "infra.homecluster.dev/group" is not set: set it to the name of a Group in this namespace',
+        )
+    if snapshot.group is None:
+        return new_condition(
+            SlotCondition.UNKNOWN_GROUP,
+            True,
+            "GroupNotFound",
+            f'label "infra.homecluster.dev/group" names "{slot.group}", and namespace "{slot.namespace}" has no such '
+            "Group: create it, or correct the label",
+        )
+    return _invalid_slot_condition(snapshot, snapshot.group, node_slots, policy)
+
+
+def _invalid_slot_condition(
+    snapshot: SlotSnapshot, group: Group, node_slots: Iterable[Node], policy: PodPolicy
+) -> Condition | None:
+    slot = snapshot.slot
+    if snapshot.unsupported_spec:
+        consequence = "counts as on" if slot.spec.unsupported_reason else "is left as it is"
+        message = f"{snapshot.unsupported_spec}, so the machine {consequence}: run the newer manager again, or change the field"
+        return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
+    older_slot = find_older_slot(slot, node_slots)
+    if older_slot is not None:
+        return new_condition(
+            SlotCondition.INVALID_SLOT,
+            True,
+            "NodeNameTaken",
+            f'spec.kubernetesNodeName: "{slot.spec.kubernetes_node_name}" belongs to slot '
+            f"{older_slot.namespace}/{older_slot.name}, which is older: one slot per node, change one of the two",
+        )
+    if snapshot.namespace_conflict:
+        message = (
+            f"spec.kubernetesNodeName: {snapshot.namespace_conflict}: one slot per node, change one of the two. If that one is gone: "
+            f"kubectl label node {snapshot.node_name} {names.LABEL_NAMESPACE}-"
+        )
+        return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNameTaken", message)
+    taint_conflict = next(conflicting_taints(slot, group), None)
+    if taint_conflict is not None:
+        return new_condition(
+            SlotCondition.INVALID_SLOT, True, "TaintStays", f"{taint_conflict[0]}: {taint_conflict[1]}"
+        )
+    violation = next(policy.violations(slot), None)
+    if violation is not None:
+        return new_condition(SlotCondition.INVALID_SLOT, True, "PodNotAllowed", f"{violation[0]}: {violation[1]}")
+    return None
+
+
+def token_not_mounted_condition(slot: Node, policy: PodPolicy) -> Condition | None:
+    """Return a condition if a pod of the slot names a ServiceAccount but gets no token, or None."""
+    problems = list(policy.tokens_not_mounted(slot))
+    if not problems:
+        return None
+    summary = "; ".join(f"{path}: {message}" for path, message in problems)
+    return new_condition(SlotCondition.TOKEN_NOT_MOUNTED, True, "AccountNotNamed", summary)
+
+
+def find_older_slot(slot: Node, node_slots: Iterable[Node]) -> Node | None:
+    """Return the oldest other slot with the same node name if it predates this slot, or None.
+
+    The oldest slot owns the machine, so None means that this slot does.
+    """
+    older = [other for other in node_slots if other.uid != slot.uid and _creation_order(other) < _creation_order(slot)]
+    return min(older, key=_creation_order, default=None)
+
+
+def _creation_order(slot: Node) -> tuple[datetime, str]:
+    return (slot.metadata.creation_timestamp or _NO_CREATION_TIME, slot.uid)
+
+
+def autoscaler_condition(snapshot: SlotSnapshot) -> Condition:
+    """Return the condition that shows whether the machine counts towards the pool's target size."""
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine:
+        return new_condition(SlotCondition.AUTOSCALER, True, "InTarget", f"claim {claim.name} counts in the target")
+    if claim is not None and claim.active:
+        return new_condition(SlotCondition.AUTOSCALER, False, "Deleting", f"claim {claim.name} is being reversed")
+    return new_condition(SlotCondition.AUTOSCALER, False, "NotInTarget", "no live claim names the slot")
+
+
+def exhausted_condition(snapshot: SlotSnapshot, settings: Settings) -> Condition | None:
+    """Return a condition if the slot is not offered because too many startups failed, or None."""
+    last_claim = snapshot.slot.status.last_claim
+    if last_claim is None or not is_exhausted(last_claim, snapshot.now, settings):
+        return None
+    until = exhausted_until(last_claim, settings)
+    retry_hint = f"offered again at {format_time(until)}, or " if until else ""
+    return new_condition(
+        SlotCondition.EXHAUSTED,
+        True,
+        "BootsFailed",
+        f"{last_claim.attempt} boots failed in a row, the last with {last_claim.reason}: {retry_hint}claim it by hand to try at once",
+    )
+
+
+def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPolicy) -> list[Condition]:
+    """Return the conditions that every reconcile reports, regardless of what it did."""
+    changes = [
+        autoscaler_condition(snapshot),
+        exhausted_condition(snapshot, settings),
+        *pending_shutdown_conditions(snapshot),
+        annotation_repair.invalid_abandon_condition(snapshot),
+        kubelet_alive_condition(snapshot),
+        token_not_mounted_condition(snapshot.slot, policy),
+        power_resolved_condition(snapshot),
+    ]
+    return [entry for entry in changes if entry is not None]
+
+
+def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
+    """Return the Observed and Usable conditions, which describe the slot's Kubernetes node."""
+    machine_status, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
+    observed = _with_stable_message(
+        snapshot,
+        new_condition(
+            SlotCondition.OBSERVED, snapshot.node is not None, wording.POWER_REASONS[machine_status], message
+        ),
+    )
+    if snapshot.unusable_reason is None:
+        usable = new_condition(SlotCondition.USABLE, True, "NodeUsable", "")
+    elif snapshot.node is not None and (deletion_message := describe_deletion(snapshot.node)) is not None:
+        usable = new_condition(SlotCondition.USABLE, False, "NodeBeingDeleted", deletion_message)
+    elif machine_status is wording.KnownPower.ON:
+        usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", snapshot.unusable_reason)
+    elif machine_status is wording.KnownPower.NOT_READY:
+        usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", message)
+    else:
+        usable = new_condition(SlotCondition.USABLE, False, wording.POWER_REASONS[machine_status], message)
+    return [observed, _with_stable_message(snapshot, usable)]
+
+
+def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
+    """Return the conditions about the identity of the machine behind the node. WrongMachine comes first."""
+    changes = []
+    if snapshot.identity.wrong_machine:
+        message = f"{snapshot.identity.wrong_machine}. {WRONG_MACHINE_HINT}"
+        changes.append(new_condition(SlotCondition.WRONG_MACHINE, True, "OfAnotherSlot", message))
+    if snapshot.identity.shared_ids:
+        if snapshot.identity.machine_id_shared and snapshot.has_machine_owner:
+            message = (
+                f"{snapshot.identity.shared_ids}: an agent that is told the wrong one's name would ask for that machine. Give "
+                "each system an id of its own"
+            )
+            changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "AgentMayErr", message))
+        else:
+            message = f"{snapshot.identity.shared_ids}: it does not tell machines apart, and nothing goes by it"
+            changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "SeenTwice", message))
+    return changes
+
+
+def renamed_node_condition(snapshot: SlotSnapshot, slots_for_node: Callable[[str], Sequence[Node]]) -> Condition | None:
+    """Return a condition if the machine runs under a node name that no slot has, or None.
+
+    That node could be a clone of the machine, so the operator takes no power action for it.
+    """
+    name = snapshot.identity.other_node_name
+    if not name or slots_for_node(name):
+        return None
+    message = (
+        f'spec.kubernetesNodeName is "{snapshot.slot.spec.kubernetes_node_name}", and the machine runs as node "{name}", '
+        "which no slot names, so it may stay on: give the slot that name, or the machine its old one"
+    )
+    return new_condition(SlotCondition.NEEDS_HUMAN, True, "NodeRenamed", message)
+
+
+def kubelet_alive_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if the node is not Ready but its kubelet is running, or None.
+
+    This is normal during a startup and is not reported then.
+    """
+    claim = snapshot.owning_claim
+    if claim is not None and claim.in_boot_window and claim.wants_machine:
+        return None
+    if not snapshot.decision_input().kubelet_alive:
+        return None
+    message = wording.describe_power(snapshot)
+    return _with_stable_message(
+        snapshot,
+        new_condition(
+            SlotCondition.KUBELET_ALIVE, True, wording.POWER_REASONS[wording.power_from_snapshot(snapshot)], message
+        ),
+    )
+
+
+def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition:
+    """Keep the existing message if only its numbers differ, to avoid a status write on every reconcile."""
+    existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)
+    if existing is None:
+        return change
+    return change.model_copy(update={"message": wording.stable_message(change.message, existing.message)})
+
+
+def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
+    """Return the conditions for a pending shutdown whose claim is gone, and for a lost shutdown Job."""
+    changes = []
+    orphaned, record = snapshot.slot_pending_shutdown, snapshot.shutdown_record
+    if orphaned is not None:
+        since = f" at {format_time(orphaned.committed_at)}" if orphaned.committed_at else ""
+        claim = (
+            f"a claim ({orphaned.claim_uid}) that does not speak for it any more"
+            if orphaned.claim_uid
+            else "nobody known"
+        )
+        message = (
+            f"the machine was committed to {claim}{since}, and no shutdown has proven that it is off: nobody is "
+            "offered it, and unless a claim wants it, it is switched off"
+        )
+        changes.append(
+            new_condition(SlotCondition.POWER_OWED, True, "ClaimGone" if orphaned.claim_uid else "Unreadable", message)
+        )
+    inputs = snapshot.decision_input()
+    unrequested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
+    if record.lost_reason and not record.in_progress and unrequested and inputs.counts_as_on:
+        message = f"how Job {record.job_name} ended is not known: another one is sent if the machine stays on"
+        changes.append(new_condition(SlotCondition.JOB_LOST, True, record.lost_reason, message))
+    return changes
+
+
+def is_abandoned(slot: Node) -> bool:
+    """Return whether a user has set the `abandon` annotation to the slot's UID."""
+    return slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid
+
+
+def power_resolved_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return PowerUnknown=False if a shutdown has since succeeded or the slot is abandoned, or None."""
+    unknown_since = power_unknown_since(snapshot.slot)
+    if unknown_since is None:
+        return None
+    if is_abandoned(snapshot.slot):
+        return new_condition(SlotCondition.POWER_UNKNOWN, False, "Abandoned", "its owner gave up knowing")
+    shutdown_times = [
+        end
+        for job in snapshot.jobs
+        if job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded and (end := job_ended_at(job)) is not None
+    ]
+    if any(end >= unknown_since for end in shutdown_times):
+        return new_condition(SlotCondition.POWER_UNKNOWN, False, "ShutdownSucceeded", "a shutdown Job succeeded since")
+    return None
+
+
+class SlotConditionWriter:
+    """Writes individual slot conditions outside the slot controller's own status update."""
+
+    def __init__(self, client: Client, clock: Clock, recorder: EventRecorder) -> None:
+        self._events = recorder
+        self._client = client
+        self._clock = clock
+
+    def set(self, slot: Node, change: Condition) -> None:
+        """Merge one condition into the slot's status.
+
+        Raises:
+            ConflictError: The slot has changed since it was read.
+        """
+        publish_condition_warnings(self._events, slot, [change])
+        merged = merge_conditions(slot.status.conditions, [change], self._clock.now())
+        if merged != slot.status.conditions:
+            self._client.patch_status(
+                slot,
+                {"conditions": [entry.to_json() for entry in merged]},
+                resource_version=slot.metadata.resource_version,
+            )

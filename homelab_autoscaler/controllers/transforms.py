@@ -1,0 +1,68 @@
+"""Informer transforms that drop unused fields from cached objects to save memory."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import NodeInfo, NodeStatus
+from homelab_api.core.node import INTERNAL_IP
+from homelab_autoscaler.lifecycle.node.sleep import SUSPENDED
+from homelab_autoscaler.slot.job_identity import IDENTITY_ENV_VARS
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+
+_USED_STATUS_FIELDS: Final = frozenset(field.alias or name for name, field in NodeStatus.model_fields.items())
+_USED_NODE_INFO_FIELDS: Final = frozenset(field.alias or name for name, field in NodeInfo.model_fields.items())
+_USED_CONDITION_TYPES: Final = frozenset({"Ready", SUSPENDED})
+_USED_ADDRESS_TYPES: Final = frozenset({INTERNAL_IP})
+
+
+def trim_node(node: JsonObject) -> JsonObject:
+    """Return a Kubernetes node with only the status fields that the operator reads.
+
+    The dropped fields make up most of a node. For example, a kubelet reports up to 50 images (`nodeStatusMaxImages`),
+    each under several names.
+    """
+    status = node.get("status")
+    if not isinstance(status, dict):
+        return node
+    kept = {key: value for key, value in status.items() if key in _USED_STATUS_FIELDS}
+    info, conditions, addresses = (status.get(key) for key in ("nodeInfo", "conditions", "addresses"))
+    if isinstance(info, dict):
+        kept["nodeInfo"] = {key: value for key, value in info.items() if key in _USED_NODE_INFO_FIELDS}
+    if isinstance(conditions, list):
+        kept["conditions"] = [entry for entry in conditions if _should_keep(entry, _USED_CONDITION_TYPES)]
+    if isinstance(addresses, list):
+        kept["addresses"] = [entry for entry in addresses if _should_keep(entry, _USED_ADDRESS_TYPES)]
+    return node if kept == status else {**node, "status": kept}
+
+
+def _should_keep(entry: object, used_types: frozenset[str]) -> bool:
+    # Keep malformed entries, so that model validation reports them.
+    return not isinstance(entry, dict) or entry.get("type") in used_types
+
+
+def trim_job(job: JsonObject) -> JsonObject:
+    """Return a Job whose pod template has only its annotations and identifying environment variables.
+
+    The template makes up most of a lifecycle Job, because its node affinity lists up to 256 nodes to avoid.
+    """
+    spec = job.get("spec")
+    template = spec.get("template") if isinstance(spec, dict) else None
+    if not isinstance(spec, dict) or not isinstance(template, dict):
+        return job
+    kept: JsonObject = {}
+    metadata, pod = template.get("metadata"), template.get("spec")
+    if isinstance(metadata, dict) and "annotations" in metadata:
+        kept["metadata"] = {"annotations": metadata["annotations"]}
+    containers = pod.get("containers") if isinstance(pod, dict) else None
+    if isinstance(containers, list) and containers and isinstance(containers[0], dict):
+        kept["spec"] = {"containers": [{"env": _identity_env_vars(containers[0].get("env"))}]}
+    return {**job, "spec": {**spec, "template": kept}}
+
+
+def _identity_env_vars(variables: object) -> list[JsonObject]:
+    if not isinstance(variables, list):
+        return []
+    return [entry for entry in variables if isinstance(entry, dict) and entry.get("name") in IDENTITY_ENV_VARS]

@@ -1,0 +1,158 @@
+"""Preconditions, timings and recommendations for the power cycle test (`rehearse`).
+
+Nothing here changes the cluster. The command itself creates and deletes the claims.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.control_plane import control_plane_marker
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
+from homelab_autoscaler.claim.availability import ObstacleKind, find_obstacles
+from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.power_cycle_test import RESTORABLE_CALLS
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from datetime import datetime, timedelta
+
+    from homelab_api.core import CoreNode, Job
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.settings import Settings
+
+
+def restorable_claim(slot_state: AvailabilityInput) -> NodeClaim | None:
+    """Return the slot's ready claim if the operator can re-create it after the test, or None."""
+    ready = (claim for claim in slot_state.claims if claim.wants_machine and claim.phase is ClaimPhase.READY)
+    return next(
+        (claim for claim in ready if claim.spec.call in RESTORABLE_CALLS and claim.spec.expires_at is None), None
+    )
+
+
+def power_cycle_blockers(
+    client: Client, slot_state: AvailabilityInput, now: datetime, settings: Settings
+) -> Iterator[str]:
+    """Yield the reasons why the machine cannot be tested now, simplest first.
+
+    A paused or exhausted slot may be tested, because that is how a user finds out whether it works again.
+    """
+    ignored_causes = {
+        ObstacleKind.PAUSED,
+        ObstacleKind.EXHAUSTED,
+        *(
+            (ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING)
+            if restorable_claim(slot_state)
+            else ()
+        ),
+    }
+    yield from (
+        blocker.message for blocker in find_obstacles(slot_state, now, settings) if blocker.kind not in ignored_causes
+    )
+    yield from (
+        f"slot {name} of its pool is being rehearsed: one at a time"
+        for name in _slots_under_test(client, slot_state.slot)
+    )
+    if slot_state.node is not None and restorable_claim(slot_state):
+        yield from _node_blockers(client, slot_state.node)
+
+
+def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
+    """Yield the names of the pool's slots that are being tested or are still booting after a test."""
+    for other in client.list(Node, slot.namespace).items:
+        if other.group == slot.group and names.ANNOTATION_REHEARSAL in other.metadata.annotations:
+            yield other.name
+    for claim in client.list(NodeClaim, slot.namespace).items:
+        restoring = claim.active and claim.phase is not ClaimPhase.READY
+        if restoring and claim.spec.group == slot.group and names.ANNOTATION_REHEARSAL in claim.metadata.annotations:
+            yield claim.slot_name
+
+
+def _node_blockers(client: Client, node: CoreNode) -> Iterator[str]:
+    """Yield the reasons why this node must not be powered off. Evictions are tested with dry runs."""
+    if marker := control_plane_marker(node):
+        yield f"node {node.name} has a control-plane role ({marker})"
+    for pod in filter(needs_eviction, client.list(Pod, field_selector=f"spec.nodeName={node.name}").items):
+        if pod.metadata.labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in pod.metadata.labels:
+            yield f"node {node.name} runs the manager, which is to switch it on again"
+        try:
+            client.evict(pod, dry_run=True)
+        except NotFoundError:
+            continue
+        except ApiError as error:
+            yield f"pod {pod.namespace}/{pod.name} could not leave: {error.message}"
+
+
+_SLOW_BOOT_FRACTION: Final = 0.5
+"""A boot that uses more than this fraction of its timeout is reported, because the next may be slower."""
+
+
+@dataclass(frozen=True, slots=True)
+class PowerCycleStep:
+    """A completed step of a boot or shutdown.
+
+    Attributes:
+        title: The text to print.
+        seconds: The time since the claim was created (boot) or released (shutdown).
+    """
+
+    title: str
+    seconds: float
+
+
+def startup_steps(claim: NodeClaim, jobs: Sequence[Job], node: CoreNode | None) -> list[PowerCycleStep]:
+    """Return the steps of the boot that have completed so far."""
+    requested_at = claim.metadata.creation_timestamp
+    milestones = [
+        ("the startup Job ended", _job_completion_time(claim, jobs, "startup")),
+        ("its kubelet registered", node.metadata.creation_timestamp if node else None),
+        ("it takes work", claim.status.ready_at),
+    ]
+    return [
+        PowerCycleStep(title, (at - requested_at).total_seconds())
+        for title, at in milestones
+        if at and requested_at and at >= requested_at
+    ]
+
+
+def shutdown_steps(
+    claim: NodeClaim, jobs: Sequence[Job], released_at: datetime, off_at: datetime | None
+) -> list[PowerCycleStep]:
+    """Return the steps of the shutdown that have completed so far."""
+    milestones = [
+        ("the shutdown Job ended", _job_completion_time(claim, jobs, "shutdown")),
+        ("it is off, and that is proven", off_at),
+    ]
+    # A Job's completion time is truncated to seconds, so a fast Job can appear to end before the claim was released.
+    return [PowerCycleStep(title, max(0.0, (at - released_at).total_seconds())) for title, at in milestones if at]
+
+
+def _job_completion_time(claim: NodeClaim, jobs: Sequence[Job], kind: str) -> datetime | None:
+    return next(
+        (job.status.completion_time for job in jobs if job_type(job) == kind and is_requested_by(job, claim.uid)), None
+    )
+
+
+def recommendations(
+    steps: Sequence[PowerCycleStep], boot_timeout: timedelta, watts: Mapping[str, float]
+) -> Iterator[str]:
+    """Yield recommended settings, based on the boot's steps and the meter reading for each `spec.watts` field."""
+    for field, measured in sorted(watts.items()):
+        yield f"its meter showed {measured:g} W: set spec.watts.{field} of its slot to {measured:.0f}"
+    if not steps:
+        return
+    boot_seconds, limit = steps[-1].seconds, boot_timeout.total_seconds()
+    if boot_seconds > limit * _SLOW_BOOT_FRACTION:
+        yield (
+            f"it took {boot_seconds:.0f} s of the {limit:.0f} s that a boot has: set maxNodeProvisionTime of its Group to "
+            f"{boot_seconds * 2:.0f}s, and the autoscaler's flag --max-node-provision-time to no less"
+        )
+    else:
+        yield f"a boot has {limit:.0f} s: that is enough"

@@ -1,0 +1,173 @@
+"""Reads everything that the checks need from the cluster, once.
+
+Optional data that the user has no permission to read is None, and the checks report that they were skipped.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
+
+from pydantic import Field
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Lease
+from homelab_api.core.apps import Deployment
+from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.install.permissions import LEADER_LEASE
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
+from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.runtime import Client, Clock
+
+
+class CrdVersion(KubeModel):
+    """One version of a CRD, with its schema."""
+
+    name: str
+    schema_: JsonObject = Field(default_factory=dict, alias="schema")
+
+
+class CrdSpec(KubeModel):
+    """The spec of a CRD, reduced to its versions."""
+
+    versions: list[CrdVersion] = Field(default_factory=list)
+
+
+class CrdWithSchemas(KubeObject):
+    """An apiextensions.k8s.io/v1 CustomResourceDefinition, including its schemas."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", namespaced=False
+    )
+
+    spec: CrdSpec = Field(default_factory=CrdSpec)
+
+
+T = TypeVar("T", bound=KubeObject)
+R = TypeVar("R")
+
+_MIN_TIME: Final = datetime.min.replace(tzinfo=UTC)
+_NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
+
+
+@dataclass(frozen=True, slots=True)
+class DoctorTarget:
+    """The installation to check.
+
+    Attributes:
+        pools_namespace: The pools' namespace.
+        own_namespace: The operator's namespace.
+        autoscaler: The `(namespace, name)` of Cluster Autoscaler's Deployment, or None to skip its check.
+    """
+
+    pools_namespace: str
+    own_namespace: str = names.DEFAULT_NAMESPACE
+    autoscaler: tuple[str, str] | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class DoctorState:
+    """The state of the cluster at about one point in time.
+
+    Attributes:
+        at: The API server's time.
+        local_clock_skew: Seconds by which this computer's clock is ahead of the API server's.
+        crds: The CRDs by name, or None if they may not be read.
+        webhook_denial: The API server's error for a test slot that only the webhook rejects. "" if the slot was
+            accepted.
+        webhook: The webhook configuration, or None if it is missing or may not be read.
+        leader: The leader election Lease, or None if it is missing or may not be read.
+        leases: The kubelet Leases by node name, or None if they may not be read.
+        autoscaler: Cluster Autoscaler's Deployment, or None if it was not named, is missing or may not be read.
+        unanswered: The names of slots whose power device was probed without a result.
+    """
+
+    target: DoctorTarget
+    groups: tuple[Group, ...] = ()
+    slots: tuple[Node, ...] = ()
+    claims: tuple[NodeClaim, ...] = ()
+    nodes: tuple[CoreNode, ...] = ()
+    at: datetime = _MIN_TIME
+    local_clock_skew: float = 0.0
+    crds: dict[str, CrdWithSchemas] | None = None
+    webhook_denial: str = ""
+    webhook: ValidatingWebhookConfiguration | None = None
+    leader: Lease | None = None
+    leases: dict[str, Lease] | None = None
+    autoscaler: Deployment | None = None
+    unanswered: frozenset[str] = frozenset()
+
+
+def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> DoctorState:
+    """Read the state of the cluster.
+
+    Raises:
+        ApiError: The API server is unreachable, or denies listing pools, slots, claims or nodes.
+    """
+    groups = tuple(client.list(Group, target.pools_namespace).items)
+    now = clock.now()
+    crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
+    leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
+    autoscaler = target.autoscaler
+    return DoctorState(
+        target=target,
+        groups=groups,
+        slots=tuple(client.list(Node, target.pools_namespace).items),
+        claims=tuple(client.list(NodeClaim, target.pools_namespace).items),
+        nodes=tuple(client.list(CoreNode).items),
+        at=now,
+        local_clock_skew=(datetime.now(UTC) - now).total_seconds(),
+        crds=None if crds is None else {crd.name: crd for crd in crds},
+        webhook_denial=_probe_webhook(client, target.pools_namespace),
+        webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
+        leader=_read_if_available(lambda: client.get(Lease, LEADER_LEASE, target.own_namespace)),
+        leases=None if leases is None else {lease.name: lease for lease in leases},
+        autoscaler=_read_if_available(lambda: client.get(Deployment, autoscaler[1], autoscaler[0]))
+        if autoscaler
+        else None,
+    )
+
+
+def _read_if_permitted(read: Callable[[], R]) -> R | None:
+    try:
+        return read()
+    except ForbiddenError:
+        return None
+
+
+def _read_if_available(read: Callable[[], R]) -> R | None:
+    try:
+        return read()
+    except (ForbiddenError, NotFoundError):
+        return None
+
+
+def _probe_webhook(client: Client, namespace: str) -> str:
+    """Test the webhook with a dry-run request, and return the error message or "" if the request was accepted.
+
+    The request creates a slot that mounts one of the operator's Secrets. Only the webhook rejects that.
+    """
+    pod = {"image": "none"}
+    secret = {"name": "own", "mountPath": "/own", "secretName": "homelab-autoscaler-webhook"}
+    body = {
+        "apiVersion": Node.resource.api_version,
+        "kind": Node.resource.kind,
+        "metadata": {"generateName": "doctor-", "namespace": namespace},
+        "spec": {
+            "kubernetesNodeName": "doctor.invalid",
+            "startupPodSpec": {**pod, "volumes": [secret]},
+            "shutdownPodSpec": pod,
+        },
+    }
+    try:
+        client.create_json(Node, body, namespace, dry_run=True)
+    except ApiError as error:
+        return error.message or str(error)
+    return ""

@@ -1,0 +1,1 @@
+"""Energy accounting for machines. `metering` collects the inputs."""

@@ -1,0 +1,147 @@
+"""Collects the inputs for energy accounting: whether a machine is on, and its meter readings.
+
+Meters are never polled. Readings come from startup and shutdown Jobs. Without a reading, the slot's estimated watts are
+used, so metering never blocks a status write. See docs/design/energy.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Group, Node, Reason, SlotPhase
+from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, EnergyState, ManagerOutage
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+from homelab_autoscaler.phase import derive
+from homelab_autoscaler.phase.energy import (
+    EnergyObservation,
+    claim_energy,
+    manager_absences,
+    pool_tariff,
+    power_unknown_since,
+)
+from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.zones import zone_or_utc
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_api.v2alpha1.energy import ClaimEnergy
+    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Cache, Leadership
+
+_MIN_OPERATOR_OUTAGE: Final = timedelta(minutes=2)
+"""A shorter period without a leader is a restart or a handover and is not recorded."""
+
+
+class Metering:
+    """Collects energy inputs for slots and claims. Thread-safe."""
+
+    def __init__(self, cache: Cache, pods: JobPodInspector, leadership: Leadership) -> None:
+        self._slots = cache.lister(Node)
+        self._groups = cache.lister(Group)
+        self._jobs = cache.lister(Job)
+        self._pods = pods
+        self._leadership = leadership
+
+    def sample(self, snapshot: SlotSnapshot) -> EnergyObservation:
+        """Return the current inputs for the slot's energy record."""
+        slot, tariff = snapshot.slot, pool_tariff(snapshot.group)
+        return EnergyObservation(
+            at=snapshot.now,
+            state=_power_draw(snapshot),
+            tariff=tariff,
+            zone=zone_or_utc(tariff.time_zone),
+            leader_since=self._leadership.since,
+            absences=self.operator_outages(snapshot.group),
+            running=snapshot.is_kubelet_running,
+            unsuspended_at=_power_requested_at(snapshot),
+            reading_due=slot.spec.may_have_meter and bool(snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)),
+            startup_joules=self._meter_total(slot, snapshot.jobs, names.JOB_TYPE_STARTUP),
+            shutdown_joules=self._meter_total(slot, snapshot.jobs, names.JOB_TYPE_SHUTDOWN),
+        )
+
+    def claim_energy(self, claim: NodeClaim, now: datetime) -> ClaimEnergy | None:
+        """Return the energy used during a claim that ends now, or None if it never had the machine."""
+        slot = self._slots.get(claim.slot_name, claim.namespace)
+        if slot is None:
+            return None
+        jobs = self._jobs.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
+        outages = self.operator_outages(self._groups.get(slot.group, slot.namespace))
+        return claim_energy(claim, slot, outages, now, self._meter_total(slot, jobs, names.JOB_TYPE_SHUTDOWN))
+
+    def operator_outages(self, group: Group | None) -> list[ManagerOutage]:
+        """Return the periods in which no operator managed the pool.
+
+        These are the periods in the Group's status, plus the gap before this leader started if it is not recorded yet.
+        """
+        recorded, start, until = manager_absences(group), self._leadership.vacant_since, self._leadership.since
+        group_created_at = group.metadata.creation_timestamp if group else None
+        if start is None or until - max(start, group_created_at or start) < _MIN_OPERATOR_OUTAGE:
+            return recorded
+        latest = ManagerOutage(start=start.replace(microsecond=0), until=until.replace(microsecond=0))
+        return recorded if latest in recorded else [*recorded, latest][-MAX_MANAGER_OUTAGES:]
+
+    def _meter_total(self, slot: Node, jobs: Iterable[Job], wanted_type: str) -> int | None:
+        """Return the meter total in joules from the latest successful Job of this type, or None.
+
+        Only a Job that ended in the current accounting interval counts.
+        """
+        if not slot.spec.may_have_meter or slot.status.energy is None:
+            return None
+        since = slot.status.energy.without_days().open.start
+        jobs_by_end = {
+            end: job for job in jobs if job.succeeded and job_type(job) == wanted_type and (end := job_ended_at(job))
+        }
+        if not jobs_by_end or max(jobs_by_end) < since:
+            return None
+        job = jobs_by_end[max(jobs_by_end)]
+        if not self._pods.driver_message(job):
+            try:
+                self._pods.observe(job)
+            except ApiError:
+                return None
+        watt_hours = MeterReading.from_message(self._pods.driver_message(job)).watt_hours
+        return None if watt_hours is None else round(watt_hours * 3600)
+
+
+def _power_draw(snapshot: SlotSnapshot) -> EnergyState:
+    phase = derive(snapshot.decision_input())
+    if phase is SlotPhase.RECLAIMED:
+        return EnergyState.UNKNOWN
+    if phase not in {SlotPhase.OFF, SlotPhase.PENDING}:
+        return EnergyState.ON
+    started_claims = (claim for claim in snapshot.claims if claim.committed and claim.status.power_requested_at)
+    if phase is SlotPhase.PENDING and (
+        snapshot.is_kubelet_running or any(map(snapshot.claim_needs_shutdown, started_claims))
+    ):
+        return EnergyState.ON  # The previous claim's startup still counts after a new claim is created.
+    last_claim = snapshot.slot.status.last_claim
+    last_reason = (
+        snapshot.owning_claim.status.reason
+        if snapshot.owning_claim is not None and not snapshot.owning_claim.active
+        else last_claim and last_claim.reason
+    )
+    return (
+        EnergyState.UNKNOWN
+        if power_unknown_since(snapshot.slot) or (last_reason is Reason.ABANDONED and not snapshot.is_proven_off)
+        else EnergyState.OFF
+    )
+
+
+def _power_requested_at(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the startup Job was unsuspended, from the claim or else from the Job itself."""
+    claim = snapshot.owning_claim
+    if claim is None:
+        return None
+    job = next((job for job in snapshot.jobs if job.name == claim.status.job_name and not job.suspended), None)
+    return claim.status.power_requested_at or (job_timeout_start(job, snapshot.now) if job else None)

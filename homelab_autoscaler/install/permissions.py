@@ -1,0 +1,253 @@
+"""The RBAC permissions of the operator and the agent, each with the reason why it is needed.
+
+A test runs the whole operator with only these permissions. It fails if a request is denied or a permission is never
+used, so this list stays in sync with the code.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from homelab_api import names
+from homelab_api.fivespot import v1alpha1 as machines
+from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE as ORIGINAL_LEASE
+
+_INFRA_GROUP: Final = names.GROUP
+_SCHEDULE_GROUP: Final = machines.GROUP
+_COORDINATION: Final = "coordination.k8s.io"
+
+LEADER_LEASE: Final = "homelab-autoscaler"
+"""The name of the leader election Lease."""
+CERTIFICATE_SECRETS: Final = (
+    "homelab-autoscaler-grpc-ca",
+    "homelab-autoscaler-grpc-client",
+    "homelab-autoscaler-grpc-server",
+    "homelab-autoscaler-webhook",
+)
+"""The Secrets that the operator creates and reads: the certificates of the provider and the webhook."""
+RENEWED_SECRETS: Final = tuple(name for name in CERTIFICATE_SECRETS if not name.endswith("-ca"))
+"""The provider's CA is never renewed automatically. Delete its Secret to get a new one."""
+WEBHOOK_CONFIGURATION: Final = "homelab-autoscaler"
+"""The ValidatingWebhookConfiguration whose caBundle the operator maintains."""
+
+
+class PermissionScope(StrEnum):
+    """Where a permission is granted: cluster-wide or in a specific namespace."""
+
+    CLUSTER = "cluster"
+    POOLS = "pools"
+    MANAGER = "own"
+    NODE_LEASES = "node-leases"
+    AGENTS = "agents"
+    NODE_EVENTS = "node-events"
+
+
+@dataclass(frozen=True, slots=True)
+class Permission:
+    """A set of RBAC verbs on one resource.
+
+    Attributes:
+        scope: Where the permission is granted.
+        group: The API group, or "" for the core group.
+        resource: The plural resource name, optionally followed by `/<subresource>`.
+        verbs: The RBAC verbs.
+        reason: What the permission is needed for.
+        names: The `resourceNames` to restrict it to, or empty for all objects. RBAC cannot restrict `create` by name.
+            With `list`, only requests that select one object by name are allowed.
+    """
+
+    scope: PermissionScope
+    group: str
+    resource: str
+    verbs: tuple[str, ...]
+    reason: str
+    names: tuple[str, ...] = ()
+
+
+MANAGER_PERMISSIONS: Final = (
+    # The pools' namespace.
+    Permission(
+        PermissionScope.POOLS,
+        _INFRA_GROUP,
+        "groups",
+        ("get", "list", "patch", "watch"),
+        "informer; uncached check; finalizer",
+    ),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "groups/status", ("patch",), "status updates"),
+    Permission(
+        PermissionScope.POOLS,
+        _INFRA_GROUP,
+        "nodes",
+        ("get", "list", "patch", "watch"),
+        "informer; uncached check; lock; finalizer",
+    ),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes/status", ("patch",), "status updates"),
+    Permission(
+        PermissionScope.POOLS,
+        _INFRA_GROUP,
+        "nodeclaims",
+        ("create", "delete", "get", "list", "patch", "watch"),
+        "informer; uncached check; scale-up and adoption; finalizer; end reason; garbage collection",
+    ),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims/status", ("patch",), "phase transitions"),
+    Permission(
+        PermissionScope.POOLS,
+        _INFRA_GROUP,
+        "nodereclaims",
+        ("create", "delete", "get", "list", "patch", "watch"),
+        "informer; uncached check; owners' reclaim requests; finalizer; cleanup when the slot is deleted",
+    ),
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims/status", ("patch",), "status updates"),
+    Permission(
+        PermissionScope.POOLS,
+        "batch",
+        "jobs",
+        ("create", "delete", "get", "list", "patch", "watch"),
+        "lifecycle Jobs: create suspended, find an earlier attempt, uncached check, unsuspend, delete",
+    ),
+    Permission(
+        PermissionScope.POOLS,
+        "",
+        "events",
+        ("create", "list", "patch"),
+        "events of claims, slots and groups; find out why a lifecycle Job has no pod",
+    ),
+    Permission(
+        PermissionScope.POOLS,
+        _SCHEDULE_GROUP,
+        "scheduledmachines",
+        ("list", "patch", "watch"),
+        "informer; validating webhook; finalizer",
+    ),
+    Permission(PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
+    # The operator's namespace.
+    Permission(PermissionScope.MANAGER, _COORDINATION, "leases", ("create",), "leader election"),
+    Permission(PermissionScope.MANAGER, _COORDINATION, "leases", ("get", "patch"), "leader election", (LEADER_LEASE,)),
+    Permission(PermissionScope.MANAGER, "", "secrets", ("create",), "the operator's certificates"),
+    Permission(PermissionScope.MANAGER, "", "secrets", ("get",), "the operator's certificates", CERTIFICATE_SECRETS),
+    Permission(PermissionScope.MANAGER, "", "secrets", ("patch",), "certificate renewal", RENEWED_SECRETS),
+    Permission(PermissionScope.MANAGER, "", "pods", ("patch",), "the leader label that the Service selects"),
+    # The namespace of the kubelet Leases.
+    Permission(PermissionScope.NODE_LEASES, _COORDINATION, "leases", ("get",), "read kubelet heartbeats"),
+    # The `default` namespace, which holds events about nodes.
+    Permission(
+        PermissionScope.NODE_EVENTS, "", "events", ("create", "patch"), "report rejected or unhandled reclaim requests"
+    ),
+    # The agents' namespace.
+    Permission(
+        PermissionScope.AGENTS,
+        "",
+        "configmaps",
+        ("create", "delete", "get", "patch"),
+        "each agent's list of programs to watch for",
+    ),
+    # Cluster-wide.
+    Permission(
+        PermissionScope.CLUSTER,
+        "",
+        "nodes",
+        ("delete", "get", "list", "patch", "watch"),
+        "informer; cordon, taints, labels, providerID; delete the Node of a powered-off machine",
+    ),
+    Permission(PermissionScope.CLUSTER, "", "nodes/status", ("patch",), "mark a retained Node as sleeping"),
+    Permission(
+        PermissionScope.CLUSTER,
+        _COORDINATION,
+        "leases",
+        ("list",),
+        "detect whether the upstream finos/5-spot controller is running",
+        (ORIGINAL_LEASE,),
+    ),
+    Permission(
+        PermissionScope.CLUSTER, "", "pods", ("delete", "list"), "drain timeout; leftover pods of finished Jobs"
+    ),
+    Permission(
+        PermissionScope.CLUSTER,
+        "apiextensions.k8s.io",
+        "customresourcedefinitions",
+        ("get",),
+        "check the schema version of the CRDs",
+        (
+            *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodereclaims", "nodes")),
+            f"scheduledmachines.{_SCHEDULE_GROUP}",
+        ),
+    ),
+    Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
+    Permission(
+        PermissionScope.CLUSTER,
+        "storage.k8s.io",
+        "volumeattachments",
+        ("list",),
+        "check attached volumes before a shutdown",
+    ),
+    Permission(
+        PermissionScope.CLUSTER, "", "persistentvolumeclaims", ("get",), "find volumes of pods that stay on the node"
+    ),
+    Permission(
+        PermissionScope.CLUSTER,
+        "authorization.k8s.io",
+        "subjectaccessreviews",
+        ("create",),
+        "validating webhook: check that the user may reclaim machines",
+    ),
+    Permission(
+        PermissionScope.CLUSTER,
+        "admissionregistration.k8s.io",
+        "validatingwebhookconfigurations",
+        ("get", "patch"),
+        "keep the webhook's caBundle up to date",
+        (WEBHOOK_CONFIGURATION,),
+    ),
+)
+
+AGENT_PERMISSIONS: Final = (
+    Permission(PermissionScope.CLUSTER, "", "nodes", ("get", "patch"), "write reclaim requests to its own node"),
+    Permission(PermissionScope.AGENTS, "", "configmaps", ("get", "list", "watch"), "read the programs to watch for"),
+    Permission(PermissionScope.NODE_EVENTS, "", "events", ("create",), "events for the machine's owner"),
+)
+"""The agent's permissions. RBAC cannot limit it to three annotations on its own node, so `agent_policy` does."""
+
+WEB_UI_SERVICE: Final = "homelab-autoscaler-page"
+"""The name of the web UI's Service and of the Secret with its certificate."""
+WEB_UI_PERMISSIONS: Final = (
+    Permission(
+        PermissionScope.CLUSTER, "authentication.k8s.io", "tokenreviews", ("create",), "authenticate web UI users"
+    ),
+    Permission(
+        PermissionScope.MANAGER,
+        "",
+        "secrets",
+        ("get", "patch"),
+        "read and renew the web UI's certificate",
+        (WEB_UI_SERVICE,),
+    ),
+)
+"""Needed if the web UI listens on a non-loopback address. The `page` component grants them."""
+
+_MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
+_PROVIDER_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"
+CLUSTER_API_PERMISSIONS: Final = (
+    Permission(
+        PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines", ("list", "patch", "watch"), "informer; finalizer"
+    ),
+    Permission(PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
+    Permission(PermissionScope.CLUSTER, "", "events", ("create", "patch"), "events of ScheduledMachines"),
+    Permission(
+        PermissionScope.CLUSTER, "cluster.x-k8s.io", "clusters", ("get",), "skip Clusters that are being deleted"
+    ),
+    Permission(
+        PermissionScope.CLUSTER, "cluster.x-k8s.io", "machines", _MANAGE_VERBS, "the Machine of a ScheduledMachine"
+    ),
+    Permission(PermissionScope.CLUSTER, "bootstrap.cluster.x-k8s.io", "*", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
+    Permission(
+        PermissionScope.CLUSTER, "infrastructure.cluster.x-k8s.io", "*", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON
+    ),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "k0sworkerconfigs", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "remotemachines", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
+)
+"""Additional cluster-wide permissions for Cluster API machines. The `cluster-api` component grants them.
+
+The kinds of the installed providers are not known in advance, so the two provider API groups use a wildcard.
+"""

@@ -1,0 +1,316 @@
+"""Admission policies that allow `hostNetwork` for Wake-on-LAN Jobs and for nothing else.
+
+Wake-on-LAN needs the node's network, and Pod Security can allow that only for a whole namespace. The pools' namespace
+is therefore labeled `privileged`, and ValidatingAdmissionPolicies enforce the `restricted` profile instead. The only
+exception is `hostNetwork` for the operator's Wake-on-LAN pods. The policies are stricter than `restricted` where
+lifecycle Jobs need less (SELinux types, sysctls, probes).
+
+Guarantee: a user with write access to everything in the namespace, except these policies and the Namespace object,
+cannot run their own code on the node's network. No user can modify or exec into the pods that run there.
+
+Limitations: pods are unrestricted between the labeling of the namespace and the policies taking effect. The creator of
+a Job that existed before is not checked. The image is compared with the API server's cached copy of the operator's
+Deployment. That copy stops updating when the binding that refers to it is deleted, until the API server restarts
+(https://github.com/kubernetes/kubernetes/issues/130887).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_api.meta import JsonObject
+
+POOL_PODS_POLICY: Final = f"{MANAGER}-pool-pods"
+"""Enforces the `restricted` profile on every pod."""
+WAKE_PODS_POLICY: Final = f"{MANAGER}-wake-pods"
+"""Defines which pods may use `hostNetwork`."""
+WAKE_IMAGE_POLICY: Final = f"{MANAGER}-wake-image"
+"""Restricts the image of those pods."""
+WAKE_JOBS_POLICY: Final = f"{MANAGER}-wake-jobs"
+"""Restricts who may create the Jobs of those pods."""
+CONNECTIONS_POLICY: Final = f"{MANAGER}-pool-connections"
+"""Denies exec, attach, port-forward and proxy requests to pods."""
+
+_ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
+_LABELS: Final = {"app.kubernetes.io/name": MANAGER}
+_JOB_CONTROLLER_USERS: Final = ("system:serviceaccount:kube-system:job-controller", "system:kube-controller-manager")
+"""The users that create the pods of Jobs. The second applies if controllers have no separate ServiceAccounts."""
+_HOST_NETWORK: Final = "has({0}.hostNetwork) && {0}.hostNetwork"
+_SPEC_CHANGED: Final = {
+    "name": "its-spec-is-new",
+    "expression": "request.operation != 'UPDATE' || object.spec != oldObject.spec",
+}
+"""Skips updates that change only metadata. Label and finalizer changes must succeed for any pod."""
+_ALLOWED_VOLUMES: Final = (
+    *("configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret"),
+)
+_APP_ARMOR_PREFIX: Final = "container.apparmor.security.beta.kubernetes.io/"
+_CEL_EMPTY_STRING: Final = "''"
+
+
+def wake_on_lan_objects(install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)) -> list[JsonObject]:
+    """Return all manifests in the order in which to apply them: first the policies, then the namespaces.
+
+    Args:
+        install: The installation's namespaces, which locate the operator.
+        namespaces: The namespaces of the pools that use Wake-on-LAN.
+    """
+    return [*wake_on_lan_policies(install, namespaces), *(_privileged_namespace(name) for name in namespaces)]
+
+
+def wake_on_lan_policies(
+    install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)
+) -> list[JsonObject]:
+    """Return the policies and their bindings. See `wake_on_lan_objects` for the arguments."""
+    pods = _match_resources("", ["pods", "pods/ephemeralcontainers"])
+    jobs = _match_resources("batch", ["jobs"])
+    connections = _match_resources("", ["pods/attach", "pods/exec", "pods/portforward", "pods/proxy"], ["CONNECT"])
+    return [
+        *_policy_and_binding(
+            POOL_PODS_POLICY, namespaces, {**pods, "matchConditions": [_SPEC_CHANGED], **_restricted_validations()}
+        ),
+        *_policy_and_binding(
+            WAKE_PODS_POLICY,
+            namespaces,
+            {**pods, "matchConditions": [_SPEC_CHANGED, _uses_host_network("object.spec")], **_wake_pod_validations()},
+        ),
+        *_policy_and_binding(
+            WAKE_IMAGE_POLICY,
+            namespaces,
+            {
+                "paramKind": {"apiVersion": "apps/v1", "kind": "Deployment"},
+                **_match_resources("", ["pods"], ["CREATE"]),
+                "matchConditions": [_uses_host_network("object.spec")],
+                "validations": [_image_validation()],
+            },
+            # If the Deployment is missing, every request that matches this binding is denied, regardless of
+            # matchConditions. The selector therefore matches as few pods as possible.
+            parameters={"name": MANAGER, "namespace": install.manager, "parameterNotFoundAction": "Deny"},
+            selector={"matchLabels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP}},
+        ),
+        *_policy_and_binding(
+            WAKE_JOBS_POLICY,
+            namespaces,
+            {
+                **jobs,
+                "matchConditions": [_uses_host_network("object.spec.template.spec")],
+                "validations": [_job_creator_validation(install)],
+            },
+        ),
+        *_policy_and_binding(
+            CONNECTIONS_POLICY,
+            namespaces,
+            {
+                **connections,
+                "validations": [
+                    _validation(
+                        "false", "a pod here may be in the network of its node, so nobody enters one: read its log"
+                    )
+                ],
+            },
+        ),
+    ]
+
+
+def _restricted_validations() -> JsonObject:
+    """Return the validations for the Pod Security `restricted` profile, except for `hostNetwork`."""
+    optional = "has({0}) ? {0} : {1}"
+    has_kind = " || ".join(f"has(v.{kind})" for kind in _ALLOWED_VOLUMES)
+    hooks = ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe")
+    variables = {
+        "containers": (
+            "object.spec.containers"
+            f" + ({optional.format('object.spec.initContainers', '[]')})"
+            f" + ({optional.format('object.spec.ephemeralContainers', '[]')})"
+        ),
+        "pod": optional.format("object.spec.securityContext", "{}"),
+        "each": f"variables.containers.map(c, {optional.format('c.securityContext', '{}')})",
+        "all": "variables.each + [variables.pod]",
+        "annotations": optional.format("object.metadata.annotations", "{}"),
+    }
+    rules = {
+        "no hostPID and no hostIPC": (
+            "!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)"
+        ),
+        "no privileged container": "variables.each.all(s, !has(s.privileged) || !s.privileged)",
+        "allowPrivilegeEscalation: false in each container": (
+            "variables.each.all(s, has(s.allowPrivilegeEscalation) && !s.allowPrivilegeEscalation)"
+        ),
+        "capabilities.drop: [ALL] in each container, and none added but NET_BIND_SERVICE": (
+            "variables.each.all(s, has(s.capabilities) && has(s.capabilities.drop) && 'ALL' in s.capabilities.drop && "
+            "(!has(s.capabilities.add) || s.capabilities.add.all(added, added == 'NET_BIND_SERVICE')))"
+        ),
+        "runAsNonRoot: true for each container": (
+            "variables.each.all(s, has(s.runAsNonRoot) ? s.runAsNonRoot : "
+            "has(variables.pod.runAsNonRoot) && variables.pod.runAsNonRoot)"
+        ),
+        "no runAsUser: 0": "variables.all.all(s, !has(s.runAsUser) || s.runAsUser != 0)",
+        "seccompProfile RuntimeDefault or Localhost for each container": (
+            "variables.each.all(s, has(s.seccompProfile) || has(variables.pod.seccompProfile)) && "
+            "variables.all.all(s, !has(s.seccompProfile) || s.seccompProfile.type != 'Unconfined')"
+        ),
+        "no appArmorProfile Unconfined": (
+            "variables.all.all(s, !has(s.appArmorProfile) || s.appArmorProfile.type != 'Unconfined') && "
+            f"variables.annotations.all(key, !key.startsWith('{_APP_ARMOR_PREFIX}') || "
+            "variables.annotations[key] != 'unconfined')"
+        ),
+        "no seLinuxOptions": "variables.all.all(s, !has(s.seLinuxOptions))",
+        "no procMount": "variables.each.all(s, !has(s.procMount) || s.procMount == 'Default')",
+        "no sysctls": "!has(variables.pod.sysctls) || variables.pod.sysctls.size() == 0",
+        "no hostProcess": (
+            "variables.all.all(s, !has(s.windowsOptions) || !has(s.windowsOptions.hostProcess) || "
+            "!s.windowsOptions.hostProcess)"
+        ),
+        f"no volumes but {', '.join(_ALLOWED_VOLUMES)}": (
+            f"!has(object.spec.volumes) || object.spec.volumes.all(v, {has_kind})"
+        ),
+        "no hostPort": (
+            "variables.containers.all(c, !has(c.ports) || c.ports.all(p, !has(p.hostPort) || p.hostPort == 0))"
+        ),
+        "no probes and no lifecycle hooks": (
+            f"variables.containers.all(c, {' && '.join(f'!has(c.{hook})' for hook in hooks)})"
+        ),
+    }
+    return {
+        "variables": _variables(variables),
+        "validations": [
+            _validation(rule, f"pods of this namespace are held to Pod Security restricted: {requirement}")
+            for requirement, rule in rules.items()
+        ],
+    }
+
+
+def _wake_pod_validations() -> JsonObject:
+    """Return the validations that limit a `hostNetwork` pod to running the Wake-on-LAN driver."""
+    power_request = f"object.metadata.annotations['{names.ANNOTATION_POWER_ORDER}']"
+    job_types = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_PROBE]
+    commands = [list(COMMAND), list(PROBE_COMMAND)]
+    variables = {
+        "container": "object.spec.containers[0]",
+        "order": (
+            f"has(object.metadata.annotations) && '{names.ANNOTATION_POWER_ORDER}' in object.metadata.annotations"
+            f" ? {power_request} : {_CEL_EMPTY_STRING}"
+        ),
+        "env": "has(variables.container.env) ? variables.container.env : []",
+        "volumes": "has(object.spec.volumes) ? object.spec.volumes : []",
+    }
+    rules = {
+        "nobody changes it": "request.operation == 'CREATE'",
+        "it comes from a startup Job, or from a probe": (
+            f"request.userInfo.username in [{', '.join(repr(user) for user in _JOB_CONTROLLER_USERS)}]"
+            " && has(object.metadata.ownerReferences)"
+            " && object.metadata.ownerReferences.exists(o, o.kind == 'Job' && has(o.controller) && o.controller)"
+            f" && has(object.metadata.labels) && '{names.LABEL_JOB_TYPE}' in object.metadata.labels"
+            f" && object.metadata.labels['{names.LABEL_JOB_TYPE}'] in {job_types}"
+        ),
+        "it has one container, without ports": (
+            "object.spec.containers.size() == 1 && !has(object.spec.initContainers)"
+            " && !has(object.spec.ephemeralContainers) && !has(variables.container.ports)"
+        ),
+        f"it runs `{' '.join(COMMAND)}` and sends wake packets, or looks for their card": (
+            f"has(variables.container.command) && variables.container.command in {commands}"
+            ' && !has(variables.container.args) && variables.order.contains(\'"driver": "wakeOnLan"\')'
+        ),
+        "it has no token": (
+            "has(object.spec.automountServiceAccountToken) && !object.spec.automountServiceAccountToken"
+        ),
+        "it has no Secret but that of secureOnSecretName": (
+            "variables.volumes.all(v, has(v.secret) && "
+            "variables.order.contains('\"secureOnSecretName\": \"' + v.secret.secretName + '\"'))"
+            " && !has(variables.container.envFrom)"
+            " && variables.env.all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef))"
+        ),
+    }
+    return {
+        "variables": _variables(variables),
+        "validations": [
+            _validation(rule, f"only what wakes machines may be in the network of a node: {requirement}")
+            for requirement, rule in rules.items()
+        ],
+    }
+
+
+def _image_validation() -> JsonObject:
+    """Return the validation that compares the pod's image with the operator's Deployment (the policy's params)."""
+    return _validation(
+        "params.spec.template.spec.containers.exists(c, c.name == 'manager' && "
+        "(c.image == object.spec.containers[0].image || has(c.args) && "
+        "c.args.exists(flag, flag == '--driver-image=' + object.spec.containers[0].image)))",
+        "only what wakes machines may be in the network of a node: its image is that of the manager's Deployment, or "
+        "the one of --driver-image there",
+    )
+
+
+def _job_creator_validation(install: InstallNamespaces) -> JsonObject:
+    """Return the validation that lets only the operator create such a Job or change its pod template.
+
+    Other users may suspend or label the Job. The template's annotations hold the driver's instructions.
+    """
+    return _validation(
+        f"request.userInfo.username == 'system:serviceaccount:{install.manager}:{MANAGER}'"
+        " || request.operation == 'UPDATE' && object.spec.template == oldObject.spec.template",
+        "only the manager makes Jobs whose pods are in the network of a node",
+    )
+
+
+def _uses_host_network(spec: str) -> JsonObject:
+    return {"name": "in-the-network-of-its-node", "expression": _HOST_NETWORK.format(spec)}
+
+
+def _match_resources(group: str, resources: list[str], operations: Sequence[str] = ("CREATE", "UPDATE")) -> JsonObject:
+    rule = {"apiGroups": [group], "apiVersions": ["*"], "operations": list(operations), "resources": resources}
+    return {"failurePolicy": "Fail", "matchConstraints": {"resourceRules": [rule]}}
+
+
+def _policy_and_binding(
+    name: str,
+    namespaces: Sequence[str],
+    spec: JsonObject,
+    *,
+    parameters: JsonObject | None = None,
+    selector: JsonObject | None = None,
+) -> list[JsonObject]:
+    """Return a policy and its binding. The binding selects the namespaces by their immutable name label."""
+    name_requirement = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
+    match_resources = {
+        "namespaceSelector": {"matchExpressions": [name_requirement]},
+        **({"objectSelector": selector} if selector else {}),
+    }
+    binding: JsonObject = {
+        "policyName": name,
+        **({"paramRef": parameters} if parameters else {}),
+        "matchResources": match_resources,
+        "validationActions": ["Deny"],
+    }
+    metadata = {"name": name, "labels": _LABELS}
+    return [
+        {"apiVersion": _ADMISSION_API_VERSION, "kind": "ValidatingAdmissionPolicy", "metadata": metadata, "spec": spec},
+        {
+            "apiVersion": _ADMISSION_API_VERSION,
+            "kind": "ValidatingAdmissionPolicyBinding",
+            "metadata": metadata,
+            "spec": binding,
+        },
+    ]
+
+
+def _privileged_namespace(name: str) -> JsonObject:
+    """Return a Namespace in which Pod Security allows all pods, but still audits and warns at `restricted`."""
+    levels = {"enforce": "privileged", "audit": "restricted", "warn": "restricted"}
+    labels = {f"pod-security.kubernetes.io/{mode}": level for mode, level in levels.items()}
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {**_LABELS, **labels}}}
+
+
+def _variables(expressions: JsonObject) -> list[JsonObject]:
+    return [{"name": name, "expression": expression} for name, expression in expressions.items()]
+
+
+def _validation(expression: str, message: str) -> JsonObject:
+    return {"expression": expression, "message": message, "reason": "Forbidden"}

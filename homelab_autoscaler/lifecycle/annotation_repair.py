@@ -1,0 +1,205 @@
+"""Rebuilds the operator's slot annotations when they are corrupted or removed.
+
+Treating a corrupted annotation as empty would be unsafe. The shutdown sequence number would restart and reuse Job
+names, the shutdown record would lose earlier attempts, and a typo in the return grace period would power off a machine
+in front of its owner. Each annotation gets the safest value that other objects support, with a message that shows the
+old value.
+
+Two annotations are never repaired. An unparsable lock is respected until it expires, and an unparsable pending shutdown
+counts as pending.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.job_identity import identify_job, job_type
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+MAX_SHUTDOWN_SEQUENCE: Final = 10**8
+"""A sequence number this high cannot have come from the operator and is treated as corrupted."""
+_MAX_QUOTED_LENGTH: Final = 40
+
+
+@dataclass(frozen=True, slots=True)
+class AnnotationRepair:
+    """A new value for one annotation.
+
+    Attributes:
+        key: The annotation key.
+        value: The repaired value.
+        message: Tells the user what the old value was and what happens now.
+    """
+
+    key: str
+    value: str
+    message: str
+
+
+def find_repairs(snapshot: SlotSnapshot, settings: Settings) -> list[AnnotationRepair]:
+    """Return the repairs that the slot's annotations need."""
+    repairs = (
+        _repair_sequence(snapshot),
+        _repair_shutdown_record(snapshot, settings),
+        _repair_return_grace(snapshot, settings),
+    )
+    return [repair for repair in repairs if repair is not None]
+
+
+def shutdown_sequence(slot: Node) -> int:
+    """Return the sequence number of the slot's latest shutdown, or 0 if it is missing or invalid."""
+    parsed = annotation_values.read_count(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ))
+    return parsed if parsed is not None and parsed < MAX_SHUTDOWN_SEQUENCE else 0
+
+
+def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
+    """Repair a sequence number that is invalid or lower than one used by a Job, a claim or the record."""
+    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ)
+    job_names = [snapshot.shutdown_record.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
+    job_names += [job.name for job in _shutdown_jobs(snapshot)]
+    highest_used = max(
+        (number for name in job_names if (number := _sequence_from_job_name(snapshot.slot, name))), default=0
+    )
+    parsed = annotation_values.read_count(raw)
+    if parsed is not None and highest_used <= parsed < MAX_SHUTDOWN_SEQUENCE:
+        return None
+    if raw is None and not highest_used:
+        return None
+    problem = "is missing" if raw is None else f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
+    message = f"annotation {names.ANNOTATION_SHUTDOWN_SEQ} {problem}: shutdown Jobs are counted on from {highest_used}"
+    return AnnotationRepair(names.ANNOTATION_SHUTDOWN_SEQ, str(highest_used), message)
+
+
+def _sequence_from_job_name(slot: Node, name: str) -> int:
+    """Return the sequence number in the name of one of the slot's shutdown Jobs, or 0 for any other name."""
+    number = annotation_values.read_count(name.rpartition("-")[2]) if name else None
+    matches = number is not None and number < MAX_SHUTDOWN_SEQUENCE and shutdown_job_name(slot, number) == name
+    return number if number is not None and matches else 0
+
+
+def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> AnnotationRepair | None:
+    """Repair a shutdown record that is unparsable or was removed.
+
+    The record is written with the first sequence number and never removed, so a slot with a number must have one.
+    """
+    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
+    jobs = sorted(_shutdown_jobs(snapshot), key=lambda job: (job.metadata.creation_timestamp or snapshot.now, job.name))
+    has_sequence = shutdown_sequence(snapshot.slot) or any(
+        _sequence_from_job_name(snapshot.slot, job.name) for job in jobs
+    )
+    if raw is None and not has_sequence:
+        return None
+    if raw is not None and ShutdownRecord.parse(raw) is not None:
+        return None
+    problem = "is missing" if raw is None else f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
+    message = (
+        f"annotation {names.ANNOTATION_SHUTDOWN_LEDGER} {problem}: attempts and pauses are counted on from the {len(jobs)} "
+        "shutdown Jobs that are there"
+    )
+    return AnnotationRepair(
+        names.ANNOTATION_SHUTDOWN_LEDGER, _record_from_jobs(jobs, snapshot, settings).serialize(), message
+    )
+
+
+def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Settings) -> ShutdownRecord:
+    """Rebuild the shutdown record from the Jobs that still exist, oldest first.
+
+    Each Job counts as one shutdown. The record is in progress only if the latest Job is unfinished. Processing a
+    finished Job again could clear a pending shutdown that is newer than that Job. If the Job with the latest sequence
+    number is missing, its end time is unknown, so the settle time starts now.
+    """
+    window_start = snapshot.now - timedelta(seconds=settings.flapping_window)
+    creation_times = [job.metadata.creation_timestamp or snapshot.now for job in jobs]
+    claimless_jobs = [job for job in jobs if _requesting_claim_uid(job, snapshot.slot) == ""]
+    record = ShutdownRecord(
+        start_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
+        attempts=len(claimless_jobs),
+    )
+    if claimless_jobs:
+        last_at = claimless_jobs[-1].metadata.creation_timestamp or snapshot.now
+        record = replace(record, last_attempt_at=last_at, counted_job=claimless_jobs[-1].name)
+    if jobs:
+        latest = jobs[-1]
+        claim_uid = _requesting_claim_uid(latest, snapshot.slot)
+        record = replace(
+            record,
+            job_name=latest.name,
+            claim_uid=claim_uid,
+            in_progress=not latest.finished,
+            ended_at=_finished_at(latest),
+        )
+    if (
+        shutdown_sequence(snapshot.slot)
+        > max((_sequence_from_job_name(snapshot.slot, job.name) for job in jobs), default=0)
+        and not record.in_progress
+    ):
+        record = replace(record, ended_at=_truncate_to_second(snapshot.now))
+    return record
+
+
+def _finished_at(job: Job) -> datetime | None:
+    return job_ended_at(job) if job.finished else None
+
+
+def _requesting_claim_uid(job: Job, slot: Node) -> str:
+    """Return the UID of the claim that requested the Job, or "" if the slot itself did."""
+    job_id = identify_job(job)
+    return job_id.requester_uid if job_id is not None and job_id.requester_uid != slot.uid else ""
+
+
+def _shutdown_jobs(snapshot: SlotSnapshot) -> list[Job]:
+    return [job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
+
+
+def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> AnnotationRepair | None:
+    """Restart the return grace period if its end is unparsable or implausibly far in the future."""
+    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL)
+    if raw is None:
+        return None
+    until = annotation_values.read_time(raw)
+    if until is not None and until <= snapshot.now + timedelta(seconds=settings.return_grace_limit):
+        return None
+    new_until = _truncate_to_second(snapshot.now + timedelta(seconds=settings.return_grace))
+    message = (
+        f'annotation {names.ANNOTATION_RETURN_UNTIL} says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}": the machine stays on until '
+        f"{format_time(new_until)}, unless a claim takes it"
+    )
+    return AnnotationRepair(names.ANNOTATION_RETURN_UNTIL, format_time(new_until), message)
+
+
+def _truncate_to_second(at: datetime) -> datetime:
+    return at.replace(microsecond=0)
+
+
+def invalid_abandon_condition(snapshot: SlotSnapshot) -> Condition | None:
+    """Return a condition if an `abandon` annotation matches no slot or claim UID and so has no effect."""
+    valid_uids = {snapshot.slot.uid, *(claim.uid for claim in snapshot.claims)}
+    objects = [(f"slot {snapshot.slot.name}", snapshot.slot.uid, snapshot.slot.metadata.annotations)]
+    objects += [(f"claim {claim.name}", claim.uid, claim.metadata.annotations) for claim in snapshot.claims]
+    for description, uid, values in objects:
+        raw = values.get(names.ANNOTATION_ABANDON)
+        if raw is not None and raw not in valid_uids:
+            message = (
+                f'annotation {names.ANNOTATION_ABANDON} of {description} says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}", which is the uid of '
+                f"neither its slot nor its claim, so nothing is given up: write {uid}, or remove it"
+            )
+            return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "AbandonNamesNobody", message)
+    return None

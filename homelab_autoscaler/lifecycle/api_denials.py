@@ -1,0 +1,410 @@
+"""Tracks requests that the API server persistently denies, for example through RBAC, quota or admission.
+
+The API client reports every response to `ApiDenials.observe`. A denial is stored under the slot being reconciled. It is
+removed when the same request succeeds or later reconciles no longer make it. Controllers show denials as conditions and
+events.
+
+Denials are not an input of the decision table. They only limit retries and supply the server's message. They are kept
+in memory, so after a restart each request is tried once more.
+
+See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import threading
+from contextvars import ContextVar
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.core import Job, Pod
+from homelab_api.meta import format_time
+from homelab_autoscaler.runtime.errors import (
+    ApiError,
+    ConflictError,
+    DeadlineExceededError,
+    DeniedError,
+    ForbiddenError,
+    InvalidError,
+    KindNotServedError,
+    NotFoundError,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from contextvars import Token
+    from datetime import datetime
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime import Clock
+    from homelab_autoscaler.runtime.client import RequestInfo
+
+_WEBHOOK_GRACE_SECONDS: Final = 30.0
+"""How long a webhook must be unreachable before it is reported. A shorter outage is probably a restart."""
+_WARMUP_SECONDS: Final = 60.0
+"""How long a new process needs to rediscover the denials that its predecessor knew."""
+_GLOBAL_EXPIRY_SECONDS: Final = 90.0
+"""A denial without a slot, such as a watch, expires if it does not recur this long after its retry time."""
+_MAX_MESSAGE_LENGTH: Final = 600
+_KINDS_WITHOUT_STABLE_NAME: Final = frozenset({Job})
+"""Kinds that get a new name for each attempt. Their denials are tracked regardless of the name."""
+
+
+class SlotKey(NamedTuple):
+    """Identifies a slot. `GLOBAL_KEY`, with an empty name, is for denials that affect all pools."""
+
+    namespace: str
+    name: str
+
+
+GLOBAL_KEY: Final = SlotKey("", "")
+
+
+class _RequestKey(NamedTuple):
+    """Identifies a request. `kind` includes the API group, because slots and Kubernetes Nodes are both `Node`."""
+
+    verb: str
+    kind: str
+    subresource: str
+    name: str
+    dry_run: bool
+    namespace: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class ApiDenial:
+    """A request that the API server keeps denying.
+
+    Attributes:
+        request: A description such as `create Job m2-shutdown-1`.
+        reason: The condition reason.
+        message: The API server's error message.
+        since: When the request was first denied.
+        controller: The controller that makes the request, or "".
+        count: How many times it was denied.
+        retry_at: The earliest useful time for a retry.
+        visible: Whether to report it. False for a webhook that has been unreachable only briefly.
+        blocks_jobs: Whether to create no lifecycle Job before `retry_at`. Set for denials that a dry-run create cannot
+            predict.
+    """
+
+    request: str
+    reason: str
+    message: str
+    since: datetime
+    controller: str
+    count: int
+    retry_at: datetime
+    visible: bool
+    blocks_jobs: bool = False
+
+    def describe(self) -> str:
+        """Return a message for users. It stays the same for as long as the denial lasts."""
+        return f"{self.request} is refused since {format_time(self.since.replace(microsecond=0))}: {self.message}"
+
+
+class _Reconcile(NamedTuple):
+    slot_key: SlotKey
+    controller: str
+    denied: set[_RequestKey]
+
+
+_current_reconcile: ContextVar[_Reconcile | None] = ContextVar("refusals", default=None)
+
+
+class ApiDenials:
+    """A thread-safe registry of current denials.
+
+    Args:
+        clock: The operator's clock.
+        initial_backoff: Seconds before the first retry. Doubles with each denial.
+        max_backoff: Upper limit of the backoff in seconds, normally the idle resync period.
+    """
+
+    def __init__(self, clock: Clock, initial_backoff: float, max_backoff: float) -> None:
+        self._clock = clock
+        self._initial_backoff = initial_backoff
+        self._max_backoff = max_backoff
+        self._lock = threading.Lock()
+        self._by_slot: dict[SlotKey, dict[_RequestKey, ApiDenial]] = {}
+        self._started_at = clock.monotonic()
+        self.on_change: Callable[[SlotKey], None] = lambda _: None
+
+    def tracking(self, slot_key: SlotKey, controller: str) -> DenialContext:
+        """Return a context manager that attributes the requests inside it to this slot and controller."""
+        return DenialContext(self, slot_key, controller)
+
+    def observe(self, request: RequestInfo, error: ApiError | None) -> None:
+        """Record the outcome of a request. Register this as a response observer of the API client."""
+        reconcile = _current_reconcile.get()
+        slot_key = GLOBAL_KEY if reconcile is None else reconcile.slot_key
+        key = _request_key(request)
+        if error is None:
+            if slot_key in self._by_slot:
+                self._record_success(slot_key, key)
+            return
+        if not _should_track(request, error):
+            return
+        if reconcile is not None:
+            reconcile.denied.add(key)
+        description = (
+            f"{request.verb} {request.kind.resource.kind}{'/' + request.subresource if request.subresource else ''}"
+        )
+        controller = "" if reconcile is None else reconcile.controller
+        self._record_denial(
+            slot_key,
+            key,
+            description=f"{description} {request.name}".rstrip(),
+            reason=denial_reason(error),
+            message=error.message,
+            controller=controller,
+        )
+
+    def _record_success(self, slot_key: SlotKey, key: _RequestKey) -> None:
+        """Remove the denials that a successful request disproves.
+
+        A patch denial that blocks Jobs stays until its retry time, because the successful patch may have changed other
+        fields of the same object.
+        """
+        now = self._clock.now()
+
+        def is_resolved(denied_key: _RequestKey, denial: ApiDenial) -> bool:
+            may_be_other_patch = (
+                denial.blocks_jobs
+                and now < denial.retry_at
+                and denied_key.verb == "patch"
+                and denied_key != _UNSUSPEND_JOB
+            )
+            return not may_be_other_patch and denied_key in {key, key._replace(dry_run=True)}
+
+        self._remove_matching(slot_key, is_resolved)
+
+    def observe_watch_error(self, kind: type[KubeObject], error: Exception) -> None:
+        """Record a failed list or watch. Register this as an error observer of the cache."""
+        if isinstance(error, ApiError) and error.refused and not isinstance(error, InvalidError):
+            key = _RequestKey("watch", kind.resource.kind, "", "", dry_run=False)
+            description = f"watch {kind.resource.plural}"
+            self._record_denial(
+                GLOBAL_KEY, key, description=description, reason=denial_reason(error), message=error.message
+            )
+
+    def record_pod_denied(self, slot_key: SlotKey, job_name: str, message: str) -> None:
+        """Record that the Job controller is not allowed to create the pod of this unsuspended Job."""
+        self._record_denial(
+            slot_key,
+            _CREATE_POD,
+            description=f"create Pod of Job {job_name}",
+            reason="PodRefused",
+            message=message,
+            controller=POD_CONTROLLER,
+        )
+
+    def record_pod_created(self, slot_key: SlotKey) -> None:
+        """Clear the pod denial, because a lifecycle Job of the slot now has a pod."""
+        if slot_key in self._by_slot:
+            self._remove_matching(slot_key, lambda key, _: key == _CREATE_POD)
+
+    def keep_pod_denial(self) -> None:
+        """Keep the pod denial through this reconcile, until the current Job shows whether it still applies."""
+        reconcile = _current_reconcile.get()
+        if reconcile is not None:
+            reconcile.denied.add(_CREATE_POD)
+
+    def record_rollback(self) -> None:
+        """Block new Jobs for the maximum backoff, because this reconcile's denials caused a rollback.
+
+        The rollback's writes trigger another reconcile, which would otherwise repeat the operation immediately.
+        """
+        reconcile = _current_reconcile.get()
+        if reconcile is None:
+            return
+        retry_at = self._clock.now() + timedelta(seconds=self._max_backoff)
+        with self._lock:
+            denials = self._by_slot.get(reconcile.slot_key, {})
+            for key in reconcile.denied & denials.keys():
+                denials[key] = replace(denials[key], blocks_jobs=True, retry_at=retry_at)
+
+    def keep_blocking_denials(self) -> None:
+        """Keep the denials that block Jobs, because the retry has not reached the denied request yet."""
+        reconcile = _current_reconcile.get()
+        if reconcile is None:
+            return
+        with self._lock:
+            denials = self._by_slot.get(reconcile.slot_key, {})
+            reconcile.denied.update(key for key, denial in denials.items() if denial.blocks_jobs)
+
+    def _record_denial(
+        self, slot_key: SlotKey, key: _RequestKey, *, description: str, reason: str, message: str, controller: str = ""
+    ) -> None:
+        now = self._clock.now()
+        with self._lock:
+            denials = self._by_slot.setdefault(slot_key, {})
+            previous = denials.get(key)
+            count = previous.count + 1 if previous else 1
+            blocks_jobs = key in {_CREATE_POD, _UNSUSPEND_JOB} or (previous is not None and previous.blocks_jobs)
+            backoff = (
+                self._max_backoff
+                if blocks_jobs
+                else min(self._max_backoff, self._initial_backoff * 2.0 ** min(count - 1, 20))
+            )
+            since = previous.since if previous else now
+            denials[key] = ApiDenial(
+                # Each retry uses a new Job. Keep the first description so that it reads as one denial.
+                request=previous.request if previous is not None and key == _CREATE_POD else description,
+                reason=reason,
+                message=sanitize_message(message, _MAX_MESSAGE_LENGTH),
+                since=since,
+                controller=controller,
+                count=count,
+                retry_at=now + timedelta(seconds=backoff),
+                visible=reason != _WEBHOOK_UNREACHABLE or now >= since + timedelta(seconds=_WEBHOOK_GRACE_SECONDS),
+                blocks_jobs=blocks_jobs,
+            )
+        self.on_change(slot_key)
+
+    def _remove_matching(self, slot_key: SlotKey, predicate: Callable[[_RequestKey, ApiDenial], bool]) -> None:
+        with self._lock:
+            denials = self._by_slot.get(slot_key, {})
+            removed = [key for key, denial in denials.items() if predicate(key, denial)]
+            for key in removed:
+                del denials[key]
+            if not denials:
+                self._by_slot.pop(slot_key, None)
+        if removed:
+            self.on_change(slot_key)
+
+    def finish_reconcile(self, reconcile: _Reconcile) -> None:
+        """After a successful reconcile, remove the denials of requests that are no longer made.
+
+        A denial stays until its retry time, because earlier reconciles may have had no reason to retry. Another
+        controller's denial stays for one more maximum backoff. If it was not retried by then, its object is gone or its
+        operation is over.
+        """
+        if reconcile.slot_key not in self._by_slot:
+            return
+        now = self._clock.now()
+        stale_before = now - timedelta(seconds=self._max_backoff)
+        self._remove_matching(
+            reconcile.slot_key,
+            lambda key, denial: (
+                key not in reconcile.denied
+                and (
+                    denial.retry_at <= now
+                    if denial.controller == reconcile.controller
+                    else denial.retry_at <= stale_before
+                )
+            ),
+        )
+
+    def for_slot(self, slot_key: SlotKey) -> tuple[ApiDenial, ...]:
+        """Return the slot's visible denials, oldest first."""
+        now = self._clock.now()
+        if slot_key == GLOBAL_KEY and slot_key in self._by_slot:
+            self._remove_matching(
+                slot_key, lambda _, denial: now >= denial.retry_at + timedelta(seconds=_GLOBAL_EXPIRY_SECONDS)
+            )
+        with self._lock:
+            denials = [denial for denial in self._by_slot.get(slot_key, {}).values() if denial.visible]
+        return tuple(sorted(denials, key=lambda denial: (denial.since, denial.request)))
+
+    def summary(self, slot_key: SlotKey) -> str:
+        """Return a message with the oldest denial and the number of others, or "" if there are none."""
+        denials = self.for_slot(slot_key)
+        more = f" (and {len(denials) - 1} more)" if len(denials) > 1 else ""
+        return f"{denials[0].describe()}{more}" if denials else ""
+
+    def next_retry_at(self, slot_key: SlotKey, controller: str = "") -> datetime | None:
+        """Return the next retry time of the slot's denials, or None if there are none.
+
+        If `controller` is given, only its denials count. The result is always in the future. An overdue retry means
+        that the reconcile stopped before it reached the request, and requeueing immediately would cause a hot loop.
+        """
+        now = self._clock.now()
+        with self._lock:
+            denials = list(self._by_slot.get(slot_key, {}).values())
+        retry_times = [denial.retry_at for denial in denials if controller in {"", denial.controller}]
+        soonest = min(
+            (retry_at for retry_at in retry_times if retry_at > now),
+            default=now + timedelta(seconds=self._initial_backoff),
+        )
+        return soonest if retry_times else None
+
+    def jobs_blocked_until(self, slot_key: SlotKey, now: datetime) -> datetime | None:
+        """Return until when no lifecycle Job should be created for the slot, or None.
+
+        This applies after a pod or an unsuspend patch was denied, or after another denial caused a rollback. A dry-run
+        create cannot predict these.
+        """
+        with self._lock:
+            denials = list(self._by_slot.get(slot_key, {}).values())
+        return max(
+            (denial.retry_at for denial in denials if denial.blocks_jobs and now < denial.retry_at), default=None
+        )
+
+    @property
+    def is_warmed_up(self) -> bool:
+        """Whether this process has run long enough that an empty registry means that nothing is denied."""
+        return self._clock.monotonic() >= self._started_at + _WARMUP_SECONDS
+
+
+class DenialContext:
+    """The context manager returned by `ApiDenials.tracking`."""
+
+    def __init__(self, registry: ApiDenials, slot_key: SlotKey, controller: str) -> None:
+        self._registry = registry
+        self._reconcile = _Reconcile(slot_key, controller, set())
+
+    def __enter__(self) -> Self:
+        self._token: Token[_Reconcile | None] = _current_reconcile.set(self._reconcile)
+        return self
+
+    def __exit__(self, exc_type: type[BaseException] | None, *_: object) -> None:
+        _current_reconcile.reset(self._token)
+        if exc_type is None:
+            self._registry.finish_reconcile(self._reconcile)
+
+
+POD_CONTROLLER: Final = "slot"
+"""The controller that owns pod denials, because it decides whether a lifecycle Job is still needed."""
+_CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, "", "of a Job", dry_run=False)
+_UNSUSPEND_JOB: Final = _RequestKey("patch", f"{Job.resource.kind}.{Job.resource.group}", "", "", dry_run=False)
+_WEBHOOK_UNREACHABLE: Final = "WebhookUnreachable"
+
+
+def is_persistent_error(error: ApiError) -> bool:
+    """Return whether an immediate retry is pointless: the request was denied or a webhook is unreachable."""
+    return error.refused or error.webhook_unreachable
+
+
+def denial_reason(error: ApiError) -> str:
+    """Return the condition reason for a denial."""
+    if isinstance(error, DeniedError):
+        return "AdmissionDenied"
+    if isinstance(error, ForbiddenError):
+        if "exceeded quota" in error.message or "failed quota" in error.message:
+            return "QuotaExceeded"
+        return "NamespaceTerminating" if error.namespace_terminating else "Forbidden"
+    if isinstance(error, KindNotServedError):
+        return "KindNotServed"
+    if isinstance(error, InvalidError):
+        return "Invalid"
+    return _WEBHOOK_UNREACHABLE if error.webhook_unreachable else "NotUnderstood"
+
+
+def _should_track(request: RequestInfo, error: ApiError) -> bool:
+    if isinstance(error, NotFoundError | ConflictError | DeadlineExceededError) or not is_persistent_error(error):
+        return False
+    # For reads, only missing permissions and unserved kinds count. A 400 means that the server is too old for the field
+    # selector.
+    return not request.is_read or isinstance(error, ForbiddenError | KindNotServedError)
+
+
+def _request_key(request: RequestInfo) -> _RequestKey:
+    resource = request.kind.resource
+    kind = f"{resource.kind}.{resource.group}" if resource.group else resource.kind
+    if request.kind in _KINDS_WITHOUT_STABLE_NAME:
+        return _RequestKey(request.verb, kind, request.subresource, "", request.dry_run)
+    name = "" if request.verb == "create" and not request.subresource else request.name
+    return _RequestKey(request.verb, kind, request.subresource, name, request.dry_run, request.namespace)

@@ -1,0 +1,155 @@
+"""Slot conditions that explain why an operation is waiting or why the last Job failed.
+
+Events expire after an hour, so every wait is also a condition for as long as it lasts. The conditions are only
+informational. Times in their messages must stay the same between reconciles, or every reconcile would write the status.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
+from homelab_autoscaler.lifecycle import events
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime, timedelta
+
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.lock import LockHeldError
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.slot.freeze import ActiveFreeze
+
+_CLAIM_CONDITION_TYPES: Final = {
+    SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
+    SlotCondition.LOCKED.value: ClaimCondition.LOCKED.value,
+    SlotCondition.WAITING.value: ClaimCondition.WAITING.value,
+}
+
+
+class OperationBlockedError(Exception):
+    """An operation cannot start yet. Any partial work has been rolled back.
+
+    Attributes:
+        condition: The slot condition that explains the wait.
+        until: When to retry.
+    """
+
+    def __init__(self, slot_condition: Condition, until: datetime) -> None:
+        super().__init__(slot_condition.message)
+        self.condition = slot_condition
+        self.until = until
+
+
+def locked(error: LockHeldError) -> Condition:
+    """Return the condition for an operation that is blocked by another operation's lock."""
+    if not error.lock.unreadable:
+        return new_condition(SlotCondition.LOCKED, True, "LockHeld", str(error))
+    message = f"{error}, one lock window from when it was first seen: correct its annotations, or remove them"
+    return new_condition(SlotCondition.LOCKED, True, "LockUnreadable", message)
+
+
+def mass_failure_suspected(until: datetime) -> Condition:
+    """Return the condition for shutdowns that are delayed by a suspected mass failure."""
+    message = (
+        "much of the pool went off at once: what nobody wants of it stays on until "
+        f"{format_time(until)}, or until half of it is back"
+    )
+    return new_condition(SlotCondition.WAITING, True, "PoolSuspect", message)
+
+
+def frozen(freeze: ActiveFreeze) -> Condition:
+    """Return the condition for an operation that is blocked by a freeze or by dry-run mode."""
+    return new_condition(SlotCondition.WAITING, True, freeze.cause, f"{freeze.message}: the machine is left as it is")
+
+
+def return_grace(until: datetime) -> Condition:
+    """Return the condition for a machine that stays on because its owner has just returned it."""
+    message = f"its owner gave the machine back: it stays on until {format_time(until)}, unless a claim takes it"
+    return new_condition(SlotCondition.WAITING, True, "ReturnGrace", message)
+
+
+def never_used(until: datetime) -> Condition:
+    """Return the condition for the delay before a running machine that was never claimed is powered off."""
+    message = (
+        f"the machine is on, no claim names its slot and none ever did: it is switched off at {format_time(until)}"
+    )
+    return new_condition(SlotCondition.WAITING, True, "NeverUsed", message)
+
+
+def lock_window(until: datetime) -> Condition:
+    """Return the condition for a claim that waits because its running machine may still be shutting down."""
+    message = (
+        "the machine was on before it was asked for, and a power-off may be under way that nobody sees any more: "
+        f"its claim goes on at {format_time(until)}"
+    )
+    return new_condition(SlotCondition.WAITING, True, "LockWindow", message)
+
+
+def predecessor_starting(job_name: str) -> Condition:
+    """Return the condition for a claim that waits for the startup Job of the claim it superseded."""
+    message = (
+        f"Job {job_name} of the claim before asks the machine to start: if it succeeds, that command serves this one"
+    )
+    return new_condition(SlotCondition.WAITING, True, "PredecessorBoots", message)
+
+
+def circuit_busy(circuit: str, limit: int) -> Condition:
+    """Return the condition for a startup that waits because its electrical circuit is at its boot limit."""
+    message = f'circuit "{circuit}" has no room for another boot, at most {limit} at once: the oldest claim is next'
+    return new_condition(SlotCondition.WAITING, True, "CircuitBusy", message)
+
+
+def boot_spacing(pool: str, spacing: timedelta) -> Condition:
+    """Return the condition for a startup that waits for the pool's `bootSpacing`."""
+    message = f"pool {pool} asks a machine to start every {format_duration(spacing)}: the oldest claim is next"
+    return new_condition(SlotCondition.WAITING, True, "BootSpacing", message)
+
+
+def job_name_taken(message: str) -> Condition:
+    """Return the condition for an operation whose Job name is used by another Job."""
+    return new_condition(SlotCondition.WAITING, True, events.JOB_NAME_TAKEN, message)
+
+
+def job_cannot_start(job_name: str, message: str) -> Condition:
+    """Return the condition for an unsuspended Job whose pod exists but does not start."""
+    return new_condition(
+        SlotCondition.WAITING, True, events.JOB_CANNOT_START, f"Job {job_name} cannot start: {message}"
+    )
+
+
+def node_deletion_pending(message: str) -> Condition:
+    """Return the condition for a startup that waits for the previous boot's Node to be deleted."""
+    return new_condition(SlotCondition.WAITING, True, events.NODE_DELETION_WAITS, message)
+
+
+def for_claim(slot_conditions: Iterable[Condition]) -> list[Condition]:
+    """Return the slot conditions that are also shown on the claim, converted to claim condition types."""
+    return [
+        entry.model_copy(update={"type": _CLAIM_CONDITION_TYPES[entry.type]})
+        for entry in slot_conditions
+        if entry.type in _CLAIM_CONDITION_TYPES
+    ]
+
+
+def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
+    """Return a `JobFailed` condition if the slot's last Job failed and no claim requests the machine.
+
+    The message comes from the claim or the shutdown record, because the Job's pod is soon deleted.
+    """
+    if snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine:
+        return []
+    newest = max(
+        snapshot.claims,
+        key=lambda claim: (claim.metadata.creation_timestamp or snapshot.now, claim.status.attempt),
+        default=None,
+    )
+    record = snapshot.shutdown_record
+    if record.last_error and (newest is None or record.claim_uid in {newest.uid, snapshot.slot.uid}):
+        message = f"a shutdown Job failed: {record.last_error}"
+        return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
+    if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):
+        return [new_condition(SlotCondition.JOB_FAILED, True, str(newest.status.reason), newest.status.message)]
+    return []

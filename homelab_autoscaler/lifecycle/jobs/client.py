@@ -1,0 +1,293 @@
+"""API operations on lifecycle Jobs. Each write has a precondition that makes it safe to retry."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Job, Pod
+from homelab_api.meta import format_time
+from homelab_autoscaler.claim.names import label_value
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import (
+    AlreadyExistsError,
+    BadRequestError,
+    ConflictError,
+    JsonPatch,
+    NotFoundError,
+    PatchTestError,
+)
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, is_requested_by, job_slot_name
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.settings import Settings
+
+
+class JobNameConflictError(Exception):
+    """Another Job already has the required name. The operation waits until that Job is gone."""
+
+
+class JobClient:
+    """Creates, unsuspends and deletes lifecycle Jobs. Deletes check the UID and also remove the pod."""
+
+    def __init__(self, client: Client, clock: Clock, settings: Settings) -> None:
+        self._client = client
+        self._clock = clock
+        self._settings = settings
+
+    def ensure(self, body: JsonObject, owner_uid: str) -> Job:
+        """Create the Job, or return the one that an earlier attempt created.
+
+        Raises:
+            JobNameConflictError: The existing Job has another owner or is terminating. It is deleted first if it has
+                finished.
+        """
+        name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
+        try:
+            return self._client.create_json(Job, body, namespace)
+        except AlreadyExistsError:
+            return self._require_owner(self._client.get(Job, name, namespace), owner_uid)
+
+    def create_probe(self, body: JsonObject) -> None:
+        """Create a probe Job. If it already exists, an earlier request succeeded but its response was lost."""
+        with suppress(AlreadyExistsError):
+            self._client.create_json(Job, body, body["metadata"]["namespace"])
+
+    def check_name(self, name: str, namespace: str, owner_uid: str) -> bool:
+        """Check that no other Job has this name, before anything is written for the operation.
+
+        Returns:
+            Whether this owner's Job already exists.
+
+        Raises:
+            JobNameConflictError: See `ensure`.
+        """
+        try:
+            existing = self._client.get(Job, name, namespace)
+        except NotFoundError:
+            return False
+        self._require_owner(existing, owner_uid)
+        return True
+
+    def _require_owner(self, existing: Job, owner_uid: str) -> Job:
+        if is_requested_by(existing, owner_uid) and not existing.deleting:
+            return existing
+        if existing.finished and not existing.deleting:
+            self.delete(existing)
+        message = f"Job {existing.namespace}/{existing.name} exists and belongs to another owner"
+        raise JobNameConflictError(f"{message}: waiting until it is gone")
+
+    def dry_run_create(self, body: JsonObject, owner_uid: str) -> None:
+        """Check with a server-side dry run that the API server would accept the Job.
+
+        Raises:
+            JobNameConflictError: See `ensure`.
+            ApiError: The real request would be denied too, or the server is unreachable.
+        """
+        name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
+        try:
+            self._client.create_json(Job, body, namespace, dry_run=True)
+        except AlreadyExistsError:
+            self.check_name(name, namespace, owner_uid)
+        except BadRequestError as error:
+            if not error.dry_run_unsupported:
+                raise
+
+    def unsuspend(self, job: Job, token: str) -> bool:
+        """Unsuspend the Job. Return False if it changed, disappeared or was unsuspended before.
+
+        The patch has no resourceVersion, because the Job controller writes a condition right after the create and would
+        almost always cause a conflict. Instead it tests that the Job has the same UID, is not terminating, is still
+        suspended and has unchanged template annotations.
+
+        The same patch writes the token into the pod template, which is immutable while the Job runs. If someone
+        suspends the Job again, only the token shows that it may have sent its command. A Job with a token is never
+        unsuspended a second time.
+        """
+        if names.ANNOTATION_RELEASED in template_annotations(job):
+            return False
+        stamp = {names.ANNOTATION_RELEASED: token, names.ANNOTATION_RELEASED_AT: format_time(self._clock.now())}
+        annotations = {**template_annotations(job), **stamp}
+        patch = JsonPatch(
+            [
+                {"op": "test", "path": "/metadata/uid", "value": job.uid},
+                {"op": "test", "path": "/metadata/deletionTimestamp", "value": None},
+                {"op": "test", "path": "/spec/suspend", "value": True},
+                {"op": "test", "path": "/spec/template/metadata/annotations", "value": _raw_template_annotations(job)},
+                {"op": "add", "path": "/spec/template/metadata/annotations", "value": annotations},
+                {"op": "replace", "path": "/spec/suspend", "value": False},
+            ]
+        )
+        try:
+            self._client.patch(Job, job.name, job.namespace, patch)
+        except (PatchTestError, NotFoundError):
+            return False
+        return True
+
+    def delete(self, job: Job) -> None:
+        """Delete the Job and its pod. It is not an error if the Job is gone or was replaced."""
+        try:
+            self._client.delete(Job, job.name, job.namespace, uid=job.uid, propagation="Background")
+        except (NotFoundError, ConflictError):
+            return
+
+    def cancel(self, job: Job, *, keep_if_started: bool = False) -> bool:
+        """Delete a suspended Job. Return True only if it is certain that the Job never ran.
+
+        The delete is conditional on a resourceVersion at which the Job had never started. If the Job controller's
+        status update causes a conflict, the Job is read again. A Job that was unsuspended in the meantime is deleted
+        too, unless `keep_if_started` is set.
+        """
+        for _ in range(_MAX_DELETE_ATTEMPTS):
+            if not is_awaiting_unsuspend(job):
+                break
+            try:
+                self._client.delete(
+                    Job,
+                    job.name,
+                    job.namespace,
+                    uid=job.uid,
+                    resource_version=job.metadata.resource_version,
+                    propagation="Background",
+                )
+            except NotFoundError:
+                return False  # Someone else deleted it and may have let it run first.
+            except ConflictError:
+                try:
+                    job = self._client.get(Job, job.name, job.namespace)
+                except NotFoundError:
+                    return False
+                continue
+            return True
+        if not keep_if_started:
+            self.delete(job)
+        return False
+
+    def stop_orphaned_pods(self, slot: Node) -> bool:
+        """Delete probe pods, and pods that are still running although their lifecycle Job has ended.
+
+        Jobs are read uncached, so a stale cache cannot make the pod of an unfinished Job look orphaned.
+
+        Returns:
+            True while any such pod exists. No other operation may start on the slot until then.
+        """
+        slot_selector = f"{names.LABEL_NODE}={label_value(slot.name, slot.uid)}"
+        selector = f"{slot_selector},{names.LABEL_JOB_TYPE} in ({','.join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE}))})"
+        pods = self._client.list(Pod, slot.namespace, label_selector=selector).items
+        running = [pod for pod in pods if pod.status.phase not in {"Succeeded", "Failed"}]
+        if not running:
+            return False
+        owners = (pod.metadata.controller_owner() for pod in running)
+        jobs = list_slot_jobs(self._client, slot, [owner.name for owner in owners if owner])
+        active_job_uids = {job.uid for job in jobs if not job.finished and not job.deleting}
+        orphans = [pod for pod in running if not any(_is_controlled_by(pod, uid) for uid in active_job_uids)]
+        for pod in orphans:
+            self._stop_pod(pod)
+        return bool(orphans)
+
+    def _stop_pod(self, pod: Pod) -> None:
+        deletion_time = pod.metadata.deletion_timestamp
+        force = deletion_time is not None and self._clock.now() >= deletion_time + timedelta(
+            seconds=self._settings.job_pod_force
+        )
+        if deletion_time is not None and not force:
+            return
+        try:
+            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=0 if force else 1)
+        except (NotFoundError, ConflictError):
+            return
+
+
+_MAX_DELETE_ATTEMPTS: Final = 4
+
+
+def _raw_template_annotations(job: Job) -> object:
+    """Return the pod template's annotations exactly as stored, or None if there are none."""
+    metadata = job.spec.template.get("metadata")
+    return metadata.get("annotations") if isinstance(metadata, dict) else None
+
+
+def template_annotations(job: Job) -> dict[str, str]:
+    """Return the annotations of the Job's pod template."""
+    raw = _raw_template_annotations(job)
+    return {str(key): str(value) for key, value in raw.items()} if isinstance(raw, dict) else {}
+
+
+def was_unsuspended_by_operator(job: Job) -> bool:
+    """Return whether the Job has an unsuspend token that matches its requester.
+
+    Jobs from older versions, which wrote neither a token nor an identity, are assumed to be the operator's.
+    """
+    job_id = identify_job(job)
+    if job_id is None or not job_id.from_env:
+        return True
+    token = template_annotations(job).get(names.ANNOTATION_RELEASED, "")
+    return token.count("/") == _TOKEN_PARTS - 1 and token.rpartition("/")[2] == job_id.requester_uid
+
+
+def job_timeout_start(job: Job, now: datetime) -> datetime:
+    """Return the time from which the Job's timeout counts: its start, or its creation while suspended.
+
+    A Job that was just unsuspended has no start time yet, and may have been suspended for longer than its timeout. It
+    counts from the unsuspend time in its annotation.
+    """
+    created = job.metadata.creation_timestamp or now
+    if job.suspended:
+        return created
+    if job.status.start_time is not None:
+        return job.status.start_time
+    unsuspended_at = annotation_values.read_time(template_annotations(job).get(names.ANNOTATION_RELEASED_AT))
+    return created if unsuspended_at is None else min(max(created, unsuspended_at), now)
+
+
+def is_awaiting_unsuspend(job: Job) -> bool:
+    """Return whether the Job is suspended and has never been unsuspended."""
+    status = job.status
+    never_started = status.start_time is None and not (status.active or status.succeeded or status.failed)
+    return job.suspended and never_started and names.ANNOTATION_RELEASED not in template_annotations(job)
+
+
+_TOKEN_PARTS: Final = 3
+
+
+def _is_controlled_by(pod: Pod, uid: str) -> bool:
+    """Return whether the Job with this UID is the pod's controller."""
+    owner = pod.metadata.controller_owner()
+    return owner is not None and owner.uid == uid
+
+
+def list_slot_jobs(client: Client, slot: Node, known_names: Iterable[str]) -> list[Job]:
+    """List the slot's lifecycle Jobs from the API server.
+
+    Labels are mutable, so they only select candidates. Each Job's immutable identity decides which slot it belongs to.
+
+    Args:
+        client: The API client.
+        slot: The slot.
+        known_names: Job names recorded for the slot. They are fetched individually if the label selector misses them.
+    """
+    selector = f"{names.LABEL_NODE}={label_value(slot.name, slot.uid)}"
+    by_name = {job.name: job for job in client.list(Job, slot.namespace, label_selector=selector).items}
+    for name in dict.fromkeys(known_names):
+        if name and name not in by_name:
+            try:
+                by_name[name] = client.get(Job, name, slot.namespace)
+            except NotFoundError:
+                continue
+    return [job for job in by_name.values() if job_slot_name(job) == slot.name]
+
+
+def recorded_job_names(slot: Node, claims: Iterable[NodeClaim]) -> list[str]:
+    """Return the Job names recorded on active or committed claims and in the slot's shutdown record."""
+    relevant = [claim for claim in claims if claim.active or claim.committed]
+    from_claims = [name for claim in relevant for name in (claim.status.job_name, claim.status.shutdown_job_name)]
+    return [name for name in (*from_claims, ShutdownRecord.read(slot).job_name) if name]

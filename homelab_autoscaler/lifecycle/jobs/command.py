@@ -1,0 +1,257 @@
+"""Translates a slot's power settings into what its Job runs: a user script or a built-in power driver.
+
+Wake-on-LAN needs special placement. Its broadcast packets leave neither the pod network nor the LAN, so the Job uses
+the host network of a Node that the user has labelled as being on the machine's LAN. See docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import importlib.metadata
+import json
+from dataclasses import dataclass, replace
+from functools import cache
+from itertools import count
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import MinimalPodSpec
+from homelab_api.v2alpha1.power import SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS, Placement, PowerOn
+from homelab_autoscaler.power.request import (
+    COMMAND,
+    ENV_MESSAGE,
+    ENV_RELEASED,
+    ENV_REQUEST,
+    ENV_SECRETS,
+    MESSAGE_PATH,
+    PROBE_COMMAND,
+    SECRETS_PATH,
+    Action,
+    DriverStep,
+    PowerRequest,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable
+
+    from homelab_api.core import CoreNode
+    from homelab_api.meta import JsonObject, KubeModel
+    from homelab_api.v2alpha1 import Node, SlotPower
+    from homelab_api.v2alpha1.pod import ContainerSpec
+
+_PROBE_TIMEOUT_SECONDS: Final = 120
+_STATUS_DRIVERS: Final = ("redfish", "ipmi", "proxmox", "plug", "mqtt", "snmp")
+"""Drivers that can report the power state. Those that see the machine itself come before those that see a relay."""
+_DRIVER_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "128Mi"}, "limits": {"memory": "128Mi"}}
+
+
+@dataclass(frozen=True, slots=True)
+class PowerCommand:
+    """What a lifecycle Job runs.
+
+    Attributes:
+        pod: The container that sends the power command, and its scheduling settings.
+        request: The instructions for the power drivers, or None for a script.
+        before: A user container that must succeed before the power command.
+        after: A user container that runs after the power command.
+        lan: The LAN that the Job must reach through the host network, or "" to use the pod network.
+    """
+
+    pod: MinimalPodSpec
+    request: PowerRequest | None = None
+    before: ContainerSpec | None = None
+    after: ContainerSpec | None = None
+    lan: str = ""
+
+    def digest(self) -> str:
+        """Return a hash of the command and the operator version, used to detect outdated Jobs."""
+        containers = [spec.to_json() if spec else None for spec in (self.pod, self.before, self.after)]
+        request = self.request.to_json() if self.request else ""
+        return hashlib.sha256(
+            json.dumps([_operator_version(), containers, request], sort_keys=True).encode()
+        ).hexdigest()[:16]
+
+
+@cache
+def _operator_version() -> str:
+    try:
+        return importlib.metadata.version("homelab-autoscaler")
+    except importlib.metadata.PackageNotFoundError:
+        return ""
+
+
+def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
+    """Return the command that powers the slot's machine on or off.
+
+    Args:
+        slot: The slot.
+        action: On or off.
+        image: The operator's image, which contains the power drivers.
+    """
+    spec = slot.spec
+    script = spec.startup_pod_spec if action is Action.ON else spec.shutdown_pod_spec
+    if script is not None or spec.power is None:
+        return PowerCommand(script or MinimalPodSpec(image=""))
+    action_spec = spec.power.startup if action is Action.ON else spec.power.shutdown
+    timeout = spec.power.timeout_for(action_spec)
+    pod = MinimalPodSpec(
+        image=image,
+        command=list(COMMAND),
+        timeout_seconds=timeout,
+        node_selector=action_spec.node_selector if action_spec else {},
+        tolerations=action_spec.tolerations if action_spec else [],
+        resources=_DRIVER_RESOURCES,
+    )
+    request = PowerRequest(
+        action, tuple(_with_last_address(step, slot) for step in driver_steps(spec.power, action)), timeout
+    )
+    if isinstance(action_spec, PowerOn):
+        return PowerCommand(pod, request, after=action_spec.after, lan=lan_of_steps(request.steps))
+    return PowerCommand(pod, request, before=action_spec.before if action_spec else None)
+
+
+def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
+    """Add the machine's last known address to a Wake-on-LAN step, so that the packet goes to that network."""
+    address = slot.metadata.annotations.get(names.ANNOTATION_ADDRESS)
+    if step.driver != WAKE_ON_LAN or not address:
+        return step
+    return replace(step, settings={**step.settings, "lastAddress": address})
+
+
+def build_status_command(slot: Node, image: str) -> PowerCommand | None:
+    """Return a command that queries the machine's power state, or None if no driver of the slot can."""
+    power = slot.spec.power
+    if power is None:
+        return None
+    by_driver = {step.driver: step for action in (Action.ON, Action.OFF) for step in driver_steps(power, action)}
+    step = next((by_driver[driver] for driver in _STATUS_DRIVERS if driver in by_driver), None)
+    return None if step is None else _probe_command(step, power.shutdown or power.startup, image)
+
+
+def build_mac_lookup_command(slot: Node, image: str) -> PowerCommand | None:
+    """Return a command that looks for the machine's MAC address on its LAN, or None without Wake-on-LAN."""
+    power = slot.spec.power
+    if power is None or not uses_wake_on_lan(slot):
+        return None
+    return _probe_command(_with_last_address(driver_steps(power, Action.ON)[0], slot), power.startup, image)
+
+
+def _probe_command(step: DriverStep, action_spec: Placement | None, image: str) -> PowerCommand:
+    pod = MinimalPodSpec(
+        image=image,
+        command=list(PROBE_COMMAND),
+        timeout_seconds=_PROBE_TIMEOUT_SECONDS,
+        node_selector=action_spec.node_selector if action_spec else {},
+        tolerations=action_spec.tolerations if action_spec else [],
+        resources=_DRIVER_RESOURCES,
+    )
+    return PowerCommand(
+        pod, PowerRequest(Action.QUERY, (replace(step, then_wait=0),), _PROBE_TIMEOUT_SECONDS), lan=lan_of_steps([step])
+    )
+
+
+def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:
+    """Return the driver steps for this action, in execution order."""
+    action_spec: Placement | None = power.startup if action is Action.ON else power.shutdown
+    if action_spec is None:
+        return _configured_steps(power, TWO_WAY_DRIVERS)
+    sequence = getattr(action_spec, "sequence", None)
+    if sequence:
+        return tuple(
+            step for entry in sequence for step in _configured_steps(entry, SHUTDOWN_DRIVERS, entry.then_wait_seconds)
+        )
+    return _configured_steps(action_spec, STARTUP_DRIVERS if action is Action.ON else SHUTDOWN_DRIVERS)
+
+
+def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait: int = 0) -> tuple[DriverStep, ...]:
+    configured: JsonObject = spec.to_json()
+    return tuple(DriverStep(driver, configured[driver], then_wait) for driver in drivers if driver in configured)
+
+
+_SECRET_VOLUME_PREFIX: Final = "power-secrets"  # noqa: S105 - a name, not a credential
+_SECRET_FILE_MODE: Final = 0o444
+
+
+def configure_driver_container(
+    container: JsonObject, request: PowerRequest, used_names: Collection[str] = ()
+) -> list[JsonObject]:
+    """Add the environment variables and Secret mounts that `power run` needs to the container.
+
+    The request is passed as a pod annotation through the downward API. In a plain variable, Kubernetes would expand
+    dollar signs and so alter commands. Secrets are always mounted as files.
+
+    Args:
+        container: The driver's container, modified in place. It has no volume mounts yet.
+        request: The instructions for the driver.
+        used_names: Volume names that other containers of the pod already use.
+
+    Returns:
+        The volumes to add to the pod.
+    """
+    secret_paths = {
+        name: f"{SECRETS_PATH}/{name}" for name in sorted({n for step in request.steps for _, n in step.secrets()})
+    }
+    free_names = (name for name in map(f"{_SECRET_VOLUME_PREFIX}-{{}}".format, count()) if name not in used_names)
+    volumes = dict(zip(secret_paths, free_names, strict=False))
+    container["env"] += [
+        _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_ORDER),
+        _env_from_annotation(ENV_RELEASED, names.ANNOTATION_RELEASED),
+        {"name": ENV_SECRETS, "value": ":".join(secret_paths.values())},
+        {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
+    ]
+    # The image registry may run on the machine that is being powered on.
+    container["imagePullPolicy"] = "IfNotPresent"
+    container["volumeMounts"] = [
+        {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volumes.items()
+    ]
+    return [
+        {"name": volume, "secret": {"secretName": name, "defaultMode": _SECRET_FILE_MODE}}
+        for name, volume in volumes.items()
+    ]
+
+
+def _env_from_annotation(variable: str, annotation: str) -> JsonObject:
+    return {
+        "name": variable,
+        "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": f"metadata.annotations['{annotation}']"}},
+    }
+
+
+WAKE_ON_LAN: Final = "wakeOnLan"
+"""The name of the Wake-on-LAN driver's field in the slot spec."""
+INDEX_LAN: Final = "lan"
+"""Index of Kubernetes Nodes by the LAN that their Wake-on-LAN packets reach."""
+_DEFAULT_LAN: Final = "true"
+
+
+def uses_wake_on_lan(slot: Node) -> bool:
+    """Return whether the slot's machine is powered on with Wake-on-LAN."""
+    return wake_on_lan_mac(slot) is not None
+
+
+def wake_on_lan_mac(slot: Node) -> str | None:
+    """Return the slot's Wake-on-LAN MAC address in lower case with colons, or None."""
+    startup = slot.spec.power.startup if slot.spec.power else None
+    wake = startup.wake_on_lan if startup else None
+    return None if wake is None else str(wake.get("mac")).lower().replace("-", ":")
+
+
+def lan_of_node(node: CoreNode) -> Iterable[str]:
+    """Return a Node's `INDEX_LAN` key. Pool machines have none, because lifecycle Jobs never run on them."""
+    labels = node.metadata.labels
+    return (labels[names.LABEL_LAN],) if names.LABEL_LAN in labels and names.LABEL_GROUP not in labels else ()
+
+
+def lan_of_steps(steps: Iterable[DriverStep]) -> str:
+    """Return the LAN of the first Wake-on-LAN step, or "" if there is no such step."""
+    return next((step.settings.get("lan") or _DEFAULT_LAN for step in steps if step.driver == WAKE_ON_LAN), "")
+
+
+def lan_affinity(lan: str, labelled_lans: Iterable[str]) -> list[JsonObject]:
+    """Return the node affinity expressions that place a Wake-on-LAN Job on the machine's LAN.
+
+    Args:
+        lan: The machine's LAN.
+        labelled_lans: The LANs that Nodes are labelled with. If `lan` is not among them, any Node is allowed.
+    """
+    return [{"key": names.LABEL_LAN, "operator": "In", "values": [lan]}] if lan in labelled_lans else []

@@ -1,0 +1,403 @@
+"""Inspects the pods of lifecycle Jobs to learn whether they ran, and why they failed or cannot start.
+
+A Job sent no power command if the API server denied its pod, if no container ever started (for example because of an
+image pull error), or if its power driver reports that it sent nothing.
+
+"Never ran" is concluded only for a Job that has ended, and only from pods that were observed on a Ready Node or were
+never scheduled. In every other case the Job may have run. Observations are kept in memory and lost on restart. One case
+goes undetected: a container that was stuck for a long time and starts in the last second before its pod is deleted.
+
+See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+from dataclasses import dataclass, field
+from datetime import timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job, Pod
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, template_annotations
+from homelab_autoscaler.power.request import CONTAINER, NOTHING_SENT_CODES, UNREACHABLE_CODE, Action
+from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.runtime.recorder.model import CoreEvent
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.settings import Settings
+
+_MAX_TRACKED_JOBS: Final = 256
+_FAILED_CREATE_PREFIX: Final = "Error creating: "
+
+
+class RunStatus(StrEnum):
+    """Whether a Job that has ended could have sent a power command."""
+
+    NEVER_RAN = "never"
+    MAY_HAVE_RUN = "maybe"
+    UNDETERMINED = "open"
+    """The pod is still terminating, so ask again later."""
+
+
+@dataclass(frozen=True, slots=True)
+class _PodObservation:
+    """What has been observed about one pod so far.
+
+    Attributes:
+        may_have_started: A container started, or the pod's Node was not Ready and its status cannot be trusted.
+        status_is_final: When last seen, the pod had finished or could no longer start a container unnoticed.
+        driver_exit: How its power driver exited, if it has one.
+    """
+
+    may_have_started: bool = False
+    status_is_final: bool = False
+    driver_exit: DriverExit | None = None
+
+
+@dataclass(slots=True)
+class _JobObservation:
+    pods: dict[str, _PodObservation] = field(default_factory=dict)
+    unfinished_pods: frozenset[str] = frozenset()
+    """UIDs of the pods that existed and had not finished at the last inspection."""
+    problem: str = ""
+    """The last problem seen on a pod before it was deleted."""
+
+
+class JobPodInspector:
+    """Inspects the pods of Jobs and remembers the observations. Shared by all controllers and thread-safe.
+
+    Attributes:
+        pod_timeout: How long a pod may take to appear or to terminate.
+    """
+
+    def __init__(self, client: Client, settings: Settings) -> None:
+        self._client = client
+        self.pod_timeout = timedelta(seconds=settings.job_pod_wait)
+        self._observations: dict[str, _JobObservation] = {}
+        self._lock = threading.Lock()
+
+    def missing_pod_check_at(self, job: Job, now: datetime) -> datetime | None:
+        """Return when to check why an unsuspended Job has no pod, or None if it has or had one."""
+        return job_timeout_start(job, now) + self.pod_timeout if _has_no_pod_yet(job) else None
+
+    def delete_job_if_pod_denied(self, job: Job, now: datetime) -> str:
+        """Delete the Job if the API server denies its pod, and return the denial message. Otherwise return "".
+
+        The delete is conditional on a resourceVersion without a pod. If a pod appears anyway, the result is "".
+        """
+        check_at = self.missing_pod_check_at(job, now)
+        if check_at is None or now < check_at:
+            return ""
+        try:
+            fresh_job = self._client.get(Job, job.name, job.namespace)
+        except NotFoundError:
+            return ""
+        if fresh_job.uid != job.uid or fresh_job.deleting or fresh_job.finished or not _has_no_pod_yet(fresh_job):
+            return ""
+        message = "" if self._list_pods(job) else self._pod_denial_message(job)
+        if not message:
+            return ""
+        version = fresh_job.metadata.resource_version
+        try:
+            self._client.delete(
+                Job, job.name, job.namespace, uid=job.uid, resource_version=version, propagation="Background"
+            )
+        except (NotFoundError, ConflictError):
+            return ""
+        return "" if self._list_pods(job) else message
+
+    def _pod_denial_message(self, job: Job) -> str:
+        """Return the Job's last `FailedCreate` message, or "" if there is none or a pod was created."""
+        job_events = self._list_events(job)
+        failures = [event for event in job_events if event.reason == "FailedCreate"]
+        if not failures or _pod_was_created(job_events):
+            return ""
+        last = max(failures, key=lambda event: str(event.last_timestamp or event.event_time or ""))
+        return _mask_pod_name(last.message.removeprefix(_FAILED_CREATE_PREFIX), job.name)
+
+    def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
+        """Return whether a container of the unsuspended Job has started or still has time to start."""
+        return now < job_timeout_start(job, now) + self.pod_timeout or any(pod.ever_ran for pod in self._list_pods(job))
+
+    def check_start_problem(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
+        """Return why an unfinished Job's pod is not running (or ""), and when to check again (or None).
+
+        Pods are not watched, so the caller has to poll.
+        """
+        if job.status.ready or not job.status.active:
+            return "", None
+        first_check_at = (
+            job_timeout_start(job, now) + self.pod_timeout / 10
+        )  # Most pods are running by then, which saves a request.
+        if now < first_check_at:
+            return "", first_check_at
+        pod = next((pod for pod in self._list_pods(job) if not pod.deleting), None)
+        if pod is None or pod.ended or pod.status.phase == "Running":
+            return "", None
+        problem = problem_from_status(pod) or ("" if pod.ever_ran else problem_from_events(self._list_events(pod)))
+        if not problem:
+            return "", now + self.pod_timeout / 4
+        with self._lock:
+            self._observations.setdefault(job.uid, _JobObservation()).problem = problem
+        return problem, now + self.pod_timeout / 2
+
+    def last_problem(self, job: Job) -> str:
+        """Return the last observed reason that the Job's pod failed or did not start, or ""."""
+        with self._lock:
+            return self._observations.get(job.uid, _JobObservation()).problem
+
+    def observe(self, job: Job) -> None:
+        """Record the current state of the Job's pods, so that it is still known after they are deleted."""
+        pods = self._list_pods(job)
+        node_ready = {name: self._is_node_ready(name) for name in {pod.spec.node_name for pod in pods} if name}
+        with self._lock:
+            if len(self._observations) > _MAX_TRACKED_JOBS:
+                self._observations.clear()
+            observation = self._observations.setdefault(job.uid, _JobObservation())
+            for pod in pods:
+                previous = observation.pods.get(pod.uid, _PodObservation())
+                node = pod.spec.node_name
+                started = previous.may_have_started or pod.ever_ran or not node_ready.get(node, True)
+                exit_status = read_driver_exit(job, pod) or previous.driver_exit
+                observation.pods[pod.uid] = _PodObservation(
+                    started, status_is_final=_is_status_final(pod, self.pod_timeout), driver_exit=exit_status
+                )
+                # The status of a terminating pod soon shows only that it was killed.
+                problem = "" if pod.deleting else problem_from_status(pod)
+                if problem or (pod.ever_ran and not pod.deleting):
+                    observation.problem = problem
+            observation.unfinished_pods = frozenset(pod.uid for pod in pods if not pod.ended)
+
+    def run_status(self, job: Job, ended: datetime, now: datetime) -> RunStatus:
+        """Return whether a Job that ended at `ended` ever ran. Call again while the result is UNDETERMINED."""
+        self.observe(job)
+        with self._lock:
+            observation = self._observations[job.uid]
+        status = self._classify(job, observation)
+        return (
+            RunStatus.MAY_HAVE_RUN if status is RunStatus.UNDETERMINED and now >= ended + self.pod_timeout else status
+        )
+
+    def driver_message(self, job: Job) -> str:
+        """Return the power driver's termination message, or "". Call `observe` or `run_status` first."""
+        return next((result.message for result in self._exits_with_message(job)), "")
+
+    def driver_error(self, job: Job) -> str:
+        """Return the power driver's termination message only if it failed, otherwise "".
+
+        A successful driver's message would not explain why a later step failed.
+        """
+        return next((result.message for result in self._exits_with_message(job) if result.code), "")
+
+    def _exits_with_message(self, job: Job) -> list[DriverExit]:
+        with self._lock:
+            pods = self._observations.get(job.uid, _JobObservation()).pods.values()
+            return [pod.driver_exit for pod in pods if pod.driver_exit and pod.driver_exit.message]
+
+    def failure_message(self, job: Job, job_message: str, run_status: RunStatus) -> str:
+        """Return a failure message from the power driver, or else from the pod and `job_message`.
+
+        Call `run_status` first.
+        """
+        parts = (
+            self.last_problem(job),
+            job_message,
+            "no container of it ever ran" if run_status is RunStatus.NEVER_RAN else "",
+        )
+        detail = self.driver_error(job) or "; ".join(part for part in parts if part)
+        return f"Job {job.name}: {detail}" if detail else f"Job {job.name} failed"
+
+    def driver_exit(self, job: Job) -> DriverExit | None:
+        """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
+        if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
+            return None
+        self.observe(job)
+        with self._lock:
+            results = [pod.driver_exit for pod in self._observations[job.uid].pods.values()]
+        return next((result for result in results if result is not None), None)
+
+    def was_unreachable(self, job: Job) -> bool:
+        """Return whether the Job's power driver could not reach its target. Call `run_status` first."""
+        with self._lock:
+            observation = self._observations.get(job.uid)
+        results = [pod.driver_exit for pod in observation.pods.values()] if observation else []
+        return bool(results) and all(result is not None and result.unreachable for result in results)
+
+    def _classify(self, job: Job, observation: _JobObservation) -> RunStatus:
+        if any(
+            pod.may_have_started and not (pod.driver_exit and pod.driver_exit.sent_nothing)
+            for pod in observation.pods.values()
+        ):
+            return RunStatus.MAY_HAVE_RUN
+        if not observation.pods:
+            return RunStatus.NEVER_RAN if self._never_had_pod(job) else RunStatus.MAY_HAVE_RUN
+        if observation.unfinished_pods:
+            return RunStatus.UNDETERMINED
+        return (
+            RunStatus.NEVER_RAN
+            if all(pod.status_is_final for pod in observation.pods.values())
+            else RunStatus.MAY_HAVE_RUN
+        )
+
+    def _never_had_pod(self, job: Job) -> bool:
+        """Return whether the Job never had a pod: it failed without one, or every create was denied."""
+        if job.status.succeeded or job.status.failed or job.status.active:
+            return False
+        return not _pod_was_created(self._list_events(job)) if job.failed else bool(self._pod_denial_message(job))
+
+    def _list_pods(self, job: Job) -> list[Pod]:
+        """List the Job's pods, uncached. The API server sets the `controller-uid` label."""
+        pods = self._client.list(Pod, job.namespace, label_selector=f"controller-uid={job.uid}").items
+        return [pod for pod in pods if (owner := pod.metadata.controller_owner()) and owner.uid == job.uid]
+
+    def _list_events(self, obj: Job | Pod) -> list[CoreEvent]:
+        return self._client.list(CoreEvent, obj.namespace, field_selector=f"involvedObject.uid={obj.uid}").items
+
+    def _is_node_ready(self, node_name: str) -> bool:
+        """Return whether the Node is Ready, so that its kubelet's pod statuses can be trusted."""
+        try:
+            ready = self._client.get(CoreNode, node_name).condition("Ready")
+        except NotFoundError:
+            return False
+        return ready is not None and ready.status == "True"
+
+
+def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
+    """Return whether the pod's status is certain to show every container that ever starts.
+
+    The kubelet reports a start within a second or two, so a pod deleted just as it was starting may have run unnoticed.
+    That is ruled out if the pod was unscheduled, stuck on a lasting error or pending for a long time.
+    """
+    if pod.ended:
+        return True
+    created, deletion_time = pod.metadata.creation_timestamp, pod.metadata.deletion_timestamp
+    if created is None or deletion_time is None:
+        return False
+    waiting_reasons = [entry.waiting_reason for entry in pod.status.container_statuses]
+    stuck = bool(waiting_reasons) and all(reason and reason not in STARTING_REASONS for reason in waiting_reasons)
+    return stuck or not pod.spec.node_name or deletion_time - created >= pod_timeout
+
+
+def _has_no_pod_yet(job: Job) -> bool:
+    """Return whether the Job is unsuspended and unfinished, and its status shows no pod."""
+    status = job.status
+    return not (job.suspended or job.finished or status.active or status.succeeded or status.failed)
+
+
+def _pod_was_created(job_events: list[CoreEvent]) -> bool:
+    return any(event.reason == "SuccessfulCreate" for event in job_events)
+
+
+def _mask_pod_name(message: str, job_name: str) -> str:
+    """Replace the generated pod name with `*`, so that the message stays the same between retries."""
+    return re.sub(rf"{re.escape(job_name)}-[a-z0-9]*", "*", message)
+
+
+STARTING_REASONS: Final = frozenset({"ContainerCreating", "PodInitializing"})
+"""Waiting reasons of a container that is starting normally."""
+CONTAINER_STATUS_UNKNOWN: Final = "ContainerStatusUnknown"
+"""The termination reason that the kubelet reports, with a made-up exit code, for a container it cannot find."""
+_IGNORED_WARNINGS: Final = frozenset(
+    {"FailedScheduling", "DNSConfigForming", "MissingClusterDNS", "FailedToRetrieveImagePullSecret"}
+)
+"""Warning events that do not stop a pod from starting, or whose problem also shows in the pod's status."""
+_COMMAND_LINE_AS_EXECUTABLE: Final = re.compile(r"""(exec: \\?"|executable file `)[^\s"`\\=]*(?=[\s=]|\\+[nt])""")
+_MAX_PROBLEM_LENGTH: Final = 600
+
+
+def problem_from_status(pod: Pod) -> str:
+    """Return a one-line description of the problem in the pod's status, or "" if there is none."""
+    status = pod.status
+    if status.reason:
+        return _format_problem(status.reason, status.message)
+    # Check init containers last to first. Sidecars are among them and are killed at the end, which is not the cause.
+    statuses = (*status.container_statuses, *reversed(status.init_container_statuses))
+    for entry in sorted(statuses, key=lambda entry: entry.termination_reason == CONTAINER_STATUS_UNKNOWN):
+        location = f" in container {entry.name}" if len(statuses) > 1 else ""
+        code, message = entry.terminated or (0, "")
+        if code:
+            return _format_problem(f"{entry.termination_reason or 'Error'} (exit code {code}){location}", message)
+        if entry.waiting_reason and entry.waiting_reason not in STARTING_REASONS:
+            return _format_problem(
+                entry.waiting_reason + location, str((entry.state["waiting"] or {}).get("message") or "")
+            )
+    unschedulable = (entry for entry in status.conditions if (entry.type, entry.status) == ("PodScheduled", "False"))
+    return next((_format_problem(entry.reason, entry.message) for entry in unschedulable), "")
+
+
+def problem_from_events(pod_events: Sequence[CoreEvent]) -> str:
+    """Return the last kubelet warning, or "". Volume and network setup errors appear only in events."""
+    if any(event.reason in {"Pulling", "Pulled"} for event in pod_events):
+        return ""  # Images are pulled after volume and network setup, so earlier warnings are resolved.
+    warnings = (event for event in pod_events if event.type == "Warning" and event.reason not in _IGNORED_WARNINGS)
+    last = max(warnings, key=lambda event: str(event.last_timestamp or event.event_time or ""), default=None)
+    return _format_problem(last.reason, last.message) if last else ""
+
+
+def redact_command_line(message: str) -> str:
+    """Remove a quoted command line from a container runtime error, because it may contain expanded Secrets."""
+    match = _COMMAND_LINE_AS_EXECUTABLE.search(message)
+    if match is None:
+        return message
+    return f"{message[: match.end()]} … is no program: give each word of `command` an entry of its own"
+
+
+def _format_problem(reason: str, message: str) -> str:
+    text = " ".join((f"{reason}: {redact_command_line(message)}" if message else reason).split())
+    return "".join(c for c in text if c.isprintable())[:_MAX_PROBLEM_LENGTH]
+
+
+_MAX_DRIVER_MESSAGE_LENGTH: Final = 400
+
+
+@dataclass(frozen=True, slots=True)
+class DriverExit:
+    """How a power driver's container exited. See docs/design/power-drivers.md.
+
+    Attributes:
+        code: The exit code, as defined by `power.driver.ExitCode`.
+        message: The one-line termination message, or "" if the driver was killed before writing one.
+    """
+
+    code: int
+    message: str
+
+    @property
+    def sent_nothing(self) -> bool:
+        """Whether the exit code shows that no power command was sent."""
+        return self.code in NOTHING_SENT_CODES
+
+    @property
+    def reported_power(self) -> Action | None:
+        """The power state that the device reported (on or off), or None."""
+        prefix = self.message.partition(":")[0]
+        return Action(prefix) if self.code == 0 and prefix in {Action.ON, Action.OFF} else None
+
+    @property
+    def unreachable(self) -> bool:
+        """Whether none of the driver's connection attempts got a response."""
+        return self.code == UNREACHABLE_CODE
+
+
+def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
+    """Return how the pod's power driver exited, or None if it has not.
+
+    The result is also None for a user script, whose exit codes have no defined meaning.
+    """
+    if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
+        return None
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    driver = next((entry for entry in statuses if entry.name == CONTAINER), None)
+    if driver is None or driver.terminated is None:
+        return None
+    code, message = driver.terminated
+    if driver.termination_reason == CONTAINER_STATUS_UNKNOWN:
+        return DriverExit(code, "") if driver.ever_started else None
+    return DriverExit(code, "".join(c for c in message if c.isprintable())[:_MAX_DRIVER_MESSAGE_LENGTH])

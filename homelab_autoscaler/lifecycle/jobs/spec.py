@@ -1,0 +1,301 @@
+"""Builds the manifests of lifecycle Jobs, which are the only way the operator sends a power command.
+
+A lifecycle Job runs once, with a restricted security context. It never runs on a pool's machine, because it must not
+depend on what it controls. It is created suspended, and only `unsuspend` lets it run. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import MinimalPodSpec
+from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
+from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
+from homelab_autoscaler.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
+from homelab_autoscaler.power.request import CONTAINER
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from homelab_api.meta import JsonObject
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1.pod import ContainerSpec
+    from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+
+_DEFAULT_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
+"""Default resources. A pod without any is evicted first and is rejected by a ResourceQuota."""
+_NONROOT_UID: Final = 65532
+_BEFORE_CONTAINER: Final = "before"
+_AFTER_CONTAINER: Final = "after"
+_MAX_EXCLUDED_NODES: Final = 256
+_NODE_NAME_PATTERN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_MAX_NODE_NAME_LENGTH: Final = 253
+_CONTROL_PLANE_TOLERATIONS: Final = tuple(
+    {"key": key, "operator": "Exists", "effect": effect}
+    for key in names.CONTROL_PLANE_LABELS
+    for effect in ("NoSchedule", "NoExecute")
+)
+
+
+@dataclass(frozen=True, slots=True)
+class JobOptions:
+    """Installation-wide settings for lifecycle Jobs.
+
+    Attributes:
+        service_account: The default ServiceAccount. It has no permissions and its token is not mounted.
+        token_accounts: Name patterns of the ServiceAccounts whose token may be mounted. Empty by default.
+        lans: Returns the LAN labels of Nodes outside any pool, for Wake-on-LAN Jobs.
+        driver_image: Returns the image with the power drivers. It is the operator's own image, discovered on becoming
+            leader.
+        image_node: The operator's Node, which is certain to have that image, or "" if unknown.
+        priority_class: Keeps the Job schedulable when the cluster is full. "" uses the default priority.
+    """
+
+    service_account: str = "homelab-autoscaler-job"
+    priority_class: str = ""
+    token_accounts: tuple[str, ...] = ()
+    driver_image: Callable[[], str] = lambda: ""
+    image_node: str = ""
+    lans: Callable[[], Iterable[str]] = tuple
+
+
+def startup_job_name(claim_name: str, claim_uid: str) -> str:
+    """Return `<claim>-startup`. Each claim has one name, so a retry finds the existing Job."""
+    return job_name(claim_name, "startup", claim_uid)
+
+
+def shutdown_job_name(slot: Node, sequence: int) -> str:
+    """Return `<slot>-shutdown-<sequence>`. Each shutdown that takes the lock gets a new number."""
+    return job_name(slot.name, f"shutdown-{sequence}", slot.uid)
+
+
+def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's identity
+    name: str,
+    operation: str,
+    slot: Node,
+    claim: NodeClaim | None,
+    command: PowerCommand,
+    options: JobOptions,
+    pool_nodes: Sequence[str] = (),
+) -> JsonObject:
+    """Return the manifest of a lifecycle Job. All types except probes are suspended.
+
+    Args:
+        name: The Job's deterministic name.
+        operation: `startup`, `shutdown`, `reclaim` or `probe`.
+        slot: An owner of the Job. It is the controller owner if there is no claim.
+        claim: The claim that requests the operation, which becomes the controller owner.
+        command: What the Job runs.
+        options: Installation-wide settings.
+        pool_nodes: The Node names of all pool machines. The Job also avoids the group label, but a newly registered
+            Node does not have it yet.
+    """
+    pod = command.pod
+    annotations = {names.ANNOTATION_SAFE_TO_EVICT: "false", names.ANNOTATION_MADE_FROM: command.digest()}
+    if command.request is not None:
+        annotations[names.ANNOTATION_POWER_ORDER] = command.request.to_json()
+    labels = {
+        **slot_labels(slot),
+        names.LABEL_JOB_TYPE: operation,
+        **({names.LABEL_NODECLAIM: label_value(claim.name, claim.uid)} if claim else {}),
+    }
+    owners = (
+        [claim.owner_reference(controller=True), slot.owner_reference()]
+        if claim
+        else [slot.owner_reference(controller=True)]
+    )
+    return {
+        "metadata": {
+            "name": name,
+            "namespace": slot.namespace,
+            "labels": labels,
+            "ownerReferences": [reference.to_json() for reference in owners],
+        },
+        "spec": {
+            "suspend": operation != names.JOB_TYPE_PROBE,
+            "backoffLimit": 0,
+            "activeDeadlineSeconds": pod.timeout_seconds,
+            "ttlSecondsAfterFinished": pod.ttl_seconds_after_finished,
+            "template": {
+                "metadata": {"labels": labels, "annotations": annotations},
+                "spec": {
+                    **_pod_spec(name, operation, slot, claim, command, options),
+                    "affinity": _node_affinity(
+                        slot.spec.kubernetes_node_name,
+                        pool_nodes,
+                        lan_affinity(command.lan, options.lans()) if command.lan else [],
+                        options.image_node if command.request else "",
+                    ),
+                },
+            },
+        },
+    }
+
+
+def _pod_spec(  # noqa: PLR0917 - see build_job
+    name: str, operation: str, slot: Node, claim: NodeClaim | None, command: PowerCommand, options: JobOptions
+) -> JsonObject:
+    job_env = {
+        # These variables identify the Job (see `slot.job_identity`). Unlike labels, they are immutable.
+        ENV_SLOT: slot.name,
+        ENV_SLOT_UID: slot.uid,
+        ENV_OPERATION: operation,
+        ENV_CLAIM_UID: claim.uid if claim else "",
+        "HOMELAB_CLAIM": claim.name if claim else "",
+        "HOMELAB_NODE": slot.spec.kubernetes_node_name,
+        "JOB_NAME": name,
+    }
+    pod = command.pod
+    container = _container(CONTAINER, pod, job_env)
+    volumes = _volumes(pod)
+    hook = command.before or command.after
+    volumes += _volumes(hook) if hook else []
+    if command.request is not None:
+        volumes += configure_driver_container(container, command.request, {volume["name"] for volume in volumes})
+    init_containers, containers = [], [container]
+    if command.before is not None:
+        init_containers = [_container(_BEFORE_CONTAINER, command.before, job_env)]
+    if command.after is not None:
+        # Regular containers run in parallel, so the power command becomes an init container.
+        init_containers, containers = [container], [_container(_AFTER_CONTAINER, command.after, job_env)]
+    spec: JsonObject = {
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 1,
+        "serviceAccountName": pod.service_account or options.service_account,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        **({"hostNetwork": True} if command.lan else {}),
+        **({"initContainers": init_containers} if init_containers else {}),
+        "containers": containers,
+        "volumes": volumes,
+        "nodeSelector": pod.node_selector,
+        "tolerations": [*_CONTROL_PLANE_TOLERATIONS, *pod.tolerations],
+    }
+    if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:
+        mount_service_account_token(spec, pod)
+    if options.priority_class:
+        spec["priorityClassName"] = options.priority_class
+    return spec
+
+
+def _container(name: str, spec: ContainerSpec, job_env: Mapping[str, str]) -> JsonObject:
+    container: JsonObject = {
+        "name": name,
+        "image": spec.image,
+        "resources": _DEFAULT_RESOURCES,
+        "env": [entry.to_json() for entry in spec.env if entry.name not in job_env]
+        + [{"name": key, "value": value} for key, value in job_env.items()],
+        "volumeMounts": [
+            {"name": volume.name, "mountPath": volume.mount_path, "readOnly": True} for volume in spec.volumes
+        ],
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"]},
+            "runAsNonRoot": True,
+            "runAsUser": _NONROOT_UID,
+            "runAsGroup": _NONROOT_UID,
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+    }
+    if spec.command:
+        container["command"] = spec.command
+    if spec.args:
+        container["args"] = spec.args
+    if isinstance(spec, MinimalPodSpec) and spec.resources:
+        container["resources"] = spec.resources
+    return container
+
+
+def _node_affinity(
+    own_node: str, pool_nodes: Iterable[str], required_labels: Sequence[JsonObject], preferred_node: str
+) -> JsonObject:
+    """Return a node affinity that excludes Nodes with the group label and the named Nodes.
+
+    Nodes are excluded by `metadata.name`, because a Node name can be too long for a label value. Invalid names are
+    skipped. Either problem in one slot would otherwise make the Jobs of all slots invalid. A field selector takes only
+    one value, so each name gets its own requirement.
+
+    At most 256 Nodes are named: the slot's own and then the others in sorted order. This makes the manifest
+    deterministic and limits its size (about 20 KiB, at most 90). Further Nodes are excluded only by their group label.
+
+    Args:
+        own_node: The slot's own Node name.
+        pool_nodes: The Node names of the other pool machines.
+        required_labels: Additional `matchExpressions`.
+        preferred_node: The Node to prefer, or "".
+    """
+    nodes = dict.fromkeys([own_node, *sorted(set(pool_nodes))])
+    excluded = [name for name in nodes if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)][
+        :_MAX_EXCLUDED_NODES
+    ]
+    term = {
+        "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *required_labels],
+        "matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [name]} for name in excluded],
+    }
+    affinity: JsonObject = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    if _NODE_NAME_PATTERN.fullmatch(preferred_node):
+        preference = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [preferred_node]}]}
+        affinity["preferredDuringSchedulingIgnoredDuringExecution"] = [{"weight": 100, "preference": preference}]
+    return {"nodeAffinity": affinity}
+
+
+def _volumes(spec: ContainerSpec) -> list[JsonObject]:
+    return [
+        {"name": volume.name}
+        | (
+            {"secret": {"secretName": volume.secret_name}}
+            if volume.secret_name
+            else {"configMap": {"name": volume.config_map_name}}
+        )
+        for volume in spec.volumes
+    ]
+
+
+_TOKEN_VOLUME: Final = "service-account-token"  # noqa: S105 - a name, not a credential
+_MIN_TOKEN_SECONDS: Final = 600
+
+
+def mount_service_account_token(spec: JsonObject, pod: MinimalPodSpec) -> None:
+    """Mount a short-lived ServiceAccount token, the cluster CA and the namespace at the standard path.
+
+    The token expires with the Job's timeout, but the API server requires at least ten minutes.
+    `automountServiceAccountToken` stays off, because that token would be valid for an hour or longer.
+
+    Args:
+        spec: The pod spec to modify. It has exactly one regular container.
+        pod: The slot's pod settings, which mount nothing else at that path.
+    """
+    used_names = {volume.name for volume in pod.volumes}
+    name = next(
+        name
+        for name in (_TOKEN_VOLUME, *(f"{_TOKEN_VOLUME}-{number}" for number in range(len(used_names))))
+        if name not in used_names
+    )
+    namespace_item = {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}
+    spec["volumes"] = [
+        *spec["volumes"],
+        {
+            "name": name,
+            "projected": {
+                "sources": [
+                    {
+                        "serviceAccountToken": {
+                            "path": "token",
+                            "expirationSeconds": max(pod.timeout_seconds, _MIN_TOKEN_SECONDS),
+                        }
+                    },
+                    {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
+                    {"downwardAPI": {"items": [namespace_item]}},
+                ]
+            },
+        },
+    ]
+    (container,) = spec["containers"]
+    container["volumeMounts"] = [
+        *container["volumeMounts"],
+        {"name": name, "mountPath": TOKEN_DIRECTORY, "readOnly": True},
+    ]

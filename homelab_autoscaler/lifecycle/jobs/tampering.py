@@ -1,0 +1,71 @@
+"""Deletes lifecycle Jobs that a user or another controller has unsuspended or suspended.
+
+The operator writes a token into each Job that it unsuspends. A Job that runs without the token has skipped the uncached
+check. A suspended Job with the token was stopped by someone else, usually a queueing controller, and could resume when
+it is no longer wanted.
+
+In both cases the Job's result is unknown. It counts as neither success nor failure, and a pending shutdown stays
+pending.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.startup.launch import job_lost_condition
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+
+if TYPE_CHECKING:
+    from homelab_api.core import Job
+    from homelab_autoscaler.claim.status import ClaimStatusWriter
+    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.shutdown.monitor import ShutdownMonitor
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import EventRecorder
+
+_ADVICE: Final = "exempt lifecycle Jobs from what did that"
+
+
+class TamperedJobCleaner:
+    """Deletes lifecycle Jobs whose `spec.suspend` was changed by someone else."""
+
+    def __init__(
+        self, jobs: JobClient, claims: ClaimStatusWriter, shutdown_monitor: ShutdownMonitor, recorder: EventRecorder
+    ) -> None:
+        self._jobs = jobs
+        self._claims = claims
+        self._shutdown_monitor = shutdown_monitor
+        self._recorder = recorder
+
+    def delete_tampered(self, snapshot: SlotSnapshot) -> bool:
+        """Report and delete the slot's tampered Jobs. Return True if there were any."""
+        tampered = [(job, finding) for job in snapshot.jobs if not job.deleting and (finding := _detect_tampering(job))]
+        for job, (reason, message) in tampered:
+            if job_type(job) == names.JOB_TYPE_SHUTDOWN:
+                self._shutdown_monitor.record_lost_job(snapshot, job.name, reason, message)
+            else:
+                self._report(snapshot, job, reason, message)
+            self._jobs.delete(job)
+        return bool(tampered)
+
+    def _report(self, snapshot: SlotSnapshot, job: Job, reason: str, message: str) -> None:
+        claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
+        self._recorder.event(claim or snapshot.slot, "Warning", reason, message)
+        if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
+            self._claims.set_conditions(claim, job_lost_condition(reason, message))
+
+
+def _detect_tampering(job: Job) -> tuple[str, str] | None:
+    """Return the event reason and message if the Job was tampered with, otherwise None."""
+    if job.suspended:
+        has_token = names.ANNOTATION_RELEASED in template_annotations(job)
+        if job.finished or not (has_token and was_unsuspended_by_operator(job)):
+            return None
+        return events.JOB_SUSPENDED, f"Job {job.name} was suspended by somebody after it had been released ({_ADVICE})"
+    if was_unsuspended_by_operator(job):
+        return None
+    return events.RELEASED_BY_OTHERS, f"Job {job.name} was let run by somebody else than this manager ({_ADVICE})"

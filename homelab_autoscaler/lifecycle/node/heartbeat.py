@@ -1,0 +1,189 @@
+"""Kubelet heartbeats: the evidence that a machine is really off.
+
+A NotReady or missing Node proves nothing, because the kubelet may still be running. The heartbeat counts as stopped if
+the node lifecycle controller set Ready=Unknown, or if the kubelet's Lease was unchanged or missing across two reads at
+least `lease_silence` apart. A Lease that is renewed after Ready=Unknown means that the kubelet is alive and only its
+status updates fail.
+
+Only resourceVersions and the operator's own clock are used, so a machine's clock can be wrong. See
+docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import threading
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Lease
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime.cache import is_older
+
+if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.runtime import Client, Clock
+
+
+_RECENT_FRACTION: Final = 0.3
+
+
+class Heartbeat(StrEnum):
+    """What is known about a kubelet. NOT_FOUND means that its Node or its Lease does not exist."""
+
+    STOPPED = "silent"
+    ALIVE = "alive"
+    NOT_FOUND = "missing"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True, slots=True)
+class _LeaseSample:
+    version: str
+    read_at: float
+    renewed_at: float | None
+
+
+_PRUNE_THRESHOLD: Final = 1024
+_PRUNE_AFTER_SECONDS: Final = 3600.0
+"""Once more than `_PRUNE_THRESHOLD` Nodes are tracked, those not read for this long are dropped."""
+
+
+@dataclass(slots=True)
+class _LeaseHistory:
+    version: str
+    unchanged_since: float
+    renewal_seen: bool
+    node_unknown: bool
+    read_at: float = 0.0
+
+
+def _is_older_version(version: str, known_version: str) -> bool:
+    """Return whether this Lease version is older than the known one, as happens with a delayed response."""
+    uid, _, number = version.partition("/")
+    known_uid, _, known_number = known_version.partition("/")
+    return bool(uid) and uid == known_uid and is_older(number, known_number)
+
+
+class HeartbeatTracker:
+    """Reads kubelet Leases and tracks how long each has been unchanged. Shared by all controllers.
+
+    The state is kept in memory. A restart delays detection by one `lease_silence` but never gives a wrong result.
+    """
+
+    def __init__(self, client: Client, clock: Clock, lease_silence: float) -> None:
+        self._client = client
+        self._clock = clock
+        self._lease_silence = lease_silence
+        self._history: dict[str, _LeaseHistory] = {}
+        self._recent_samples: dict[str, _LeaseSample] = {}
+        self._lock = threading.Lock()
+
+    def read(self, node: CoreNode | None, *, verify_lease: bool = False) -> Heartbeat:
+        """Return the heartbeat of a Node that is not Ready.
+
+        Args:
+            node: The Node, or None if it does not exist.
+            verify_lease: Read the Lease even if the Node is Ready=Unknown. Leave this off for unclaimed machines, so
+                that an idle pool causes no requests.
+        """
+        if node is None:
+            return Heartbeat.NOT_FOUND
+        ready = node.condition("Ready")
+        node_unknown = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
+        if node_unknown and not verify_lease:
+            return Heartbeat.STOPPED
+        requested_at = self._clock.monotonic()
+        try:
+            lease = self._client.get(Lease, node.name, names.NODE_LEASE_NAMESPACE)
+        except NotFoundError:
+            result = self._evaluate(node.name, "", requested_at, node_unknown=node_unknown)
+            return Heartbeat.STOPPED if node_unknown or result is Heartbeat.STOPPED else Heartbeat.NOT_FOUND
+        except ApiError as error:
+            if not error.refused:
+                raise
+            return Heartbeat.UNKNOWN  # A denied read is no evidence, and must not fail the reconcile.
+        version = f"{lease.uid}/{lease.metadata.resource_version}"
+        return self._evaluate(node.name, version, requested_at, node_unknown=node_unknown)
+
+    def _evaluate(self, name: str, version: str, requested_at: float, *, node_unknown: bool) -> Heartbeat:
+        """Compare a Lease version with the previous one and update the history.
+
+        When a Node becomes Unknown, earlier renewals no longer count as a sign of life. The unchanged period is
+        measured up to when the request was sent, because the response may have been delayed. A response that is older
+        than one already processed is ignored.
+        """
+        now = self._clock.monotonic()
+        with self._lock:
+            history = self._history.get(name)
+            if history is None:
+                self._prune(now)
+            elif requested_at < history.read_at and _is_older_version(version, history.version):
+                return Heartbeat.ALIVE if history.renewal_seen else Heartbeat.UNKNOWN
+            else:
+                history.read_at = now
+            if history is None or (node_unknown and not history.node_unknown):
+                since = now if history is None or history.version != version else history.unchanged_since
+                self._history[name] = _LeaseHistory(
+                    version, since, renewal_seen=False, node_unknown=node_unknown, read_at=now
+                )
+                return Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
+            history.node_unknown = node_unknown
+            if history.version != version:
+                self._history[name] = _LeaseHistory(
+                    version, now, renewal_seen=bool(version), node_unknown=node_unknown, read_at=now
+                )
+                return Heartbeat.ALIVE if version else Heartbeat.UNKNOWN
+            if requested_at - history.unchanged_since >= self._lease_silence:
+                return Heartbeat.STOPPED
+            if history.renewal_seen:
+                return Heartbeat.ALIVE
+            return Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
+
+    def _prune(self, now: float) -> None:
+        """Drop Nodes that have not been read for a long time, because no slot refers to them any more."""
+        if len(self._history) > _PRUNE_THRESHOLD:
+            self._history = {
+                name: history
+                for name, history in self._history.items()
+                if now - history.read_at <= _PRUNE_AFTER_SECONDS
+            }
+
+    def renewed_recently(self, node: CoreNode | None) -> bool:
+        """Read a Ready Node's Lease and return whether a renewal was seen within `recent_seconds`.
+
+        This is for a machine that the operator did not power on, whose Ready condition may be left over from before a
+        power-off. It keeps its own history, because the history of `read` is reset on each update of a Ready Node.
+        """
+        if node is None:
+            return False
+        try:
+            lease = self._client.get(Lease, node.name, names.NODE_LEASE_NAMESPACE)
+        except NotFoundError:
+            return False
+        except ApiError as error:
+            if not error.refused:
+                raise
+            return False
+        version, now = f"{lease.uid}/{lease.metadata.resource_version}", self._clock.monotonic()
+        with self._lock:
+            self._recent_samples = {
+                name: sample
+                for name, sample in self._recent_samples.items()
+                if now - sample.read_at <= 2 * self.recent_seconds
+            }
+            previous = self._recent_samples.get(node.name)
+            renewed_at = now if previous and previous.version != version else previous.renewed_at if previous else None
+            self._recent_samples[node.name] = _LeaseSample(version, now, renewed_at)
+        return renewed_at is not None and now - renewed_at <= self.recent_seconds
+
+    @property
+    def recent_seconds(self) -> float:
+        """The time within which a live kubelet renews its Lease. It does so every quarter of `lease_silence`."""
+        return _RECENT_FRACTION * self._lease_silence
+
+    def forget(self, name: str) -> None:
+        """Reset the history of a Node that is Ready or deleted, so that its next outage is measured afresh."""
+        with self._lock:
+            self._history.pop(name, None)

@@ -1,0 +1,67 @@
+"""Maintains the `Suspended` condition on Nodes that are kept while their machine is asleep or off.
+
+A kubelet that resumes from suspend-to-RAM does not register again. So the Node is kept if the slot sets `power.sleep:
+keepNode` or the Group sets `deleteNodeObjects: false`. The condition lets users tell a sleeping Node from a failed one
+and is only informational. See docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.control_plane import is_control_plane
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_autoscaler.phase import matching_rule
+from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, StrategicMergePatch
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client
+
+SUSPENDED: Final = "Suspended"
+"""The condition type on the Kubernetes Node."""
+_OFF_AND_IDLE_RULES: Final = frozenset({1, 10, 12})
+"""The decision table rules in which the machine is off and not requested."""
+
+
+class SuspendedConditionWriter:
+    """Writes the `Suspended` condition on Nodes."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    def update(self, snapshot: SlotSnapshot) -> None:
+        """Update the condition if the machine has gone to sleep or woken up.
+
+        A denied write does not fail the reconcile. It is reported like any other denial.
+        """
+        node = snapshot.node
+        if node is None or node.deleting or snapshot.identity.wrong_machine or is_control_plane(node):
+            return
+        current = node.condition(SUSPENDED)
+        was_suspended = current is not None and current.status == "True"
+        if was_suspended == self._is_asleep(snapshot, was_suspended=was_suspended):
+            return
+        values = (
+            ("False", "Awake", "its kubelet speaks")
+            if was_suspended
+            else ("True", "SwitchedOff", "a shutdown Job did it")
+        )
+        change = dict(zip(("status", "reason", "message"), values, strict=True))
+        entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
+        patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
+        try:
+            self._client.patch(CoreNode, node.name, None, patch, subresource="status")
+        except (ConflictError, NotFoundError):
+            return  # The Node was deleted or replaced, which triggers another reconcile.
+        except ApiError as error:
+            if not error.refused:
+                raise
+
+    def _is_asleep(self, snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
+        if was_suspended:
+            return not snapshot.is_kubelet_running
+        inputs = snapshot.decision_input()
+        off_and_idle = matching_rule(inputs).number in _OFF_AND_IDLE_RULES and inputs.off_confirmed
+        return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off

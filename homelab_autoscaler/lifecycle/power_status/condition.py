@@ -1,0 +1,161 @@
+"""Tracks the use of power devices, such as BMCs and smart plugs, by lifecycle Jobs.
+
+`PowerConditionTracker` turns the latest power driver result, from any type of Job, into the slot's informational
+`Power` condition. `DeviceCooldown` spaces out Jobs that use the same device. See docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+import threading
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.power.request import Action, PowerRequest
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Lister
+
+
+class DeviceAnswer(NamedTuple):
+    """A power device's answer.
+
+    Attributes:
+        power: On or off. None if the device cannot report its state or could not be queried.
+        message: The answer as text for users.
+    """
+
+    power: Action | None
+    message: str
+
+
+NOT_QUERIED_MESSAGE: Final = "no Job has asked the machine's device yet"
+"""The condition's message before the first answer."""
+_STATUS_AND_REASON = {Action.ON: (True, "DeviceSaysOn"), Action.OFF: (False, "DeviceSaysOff")}
+
+
+class PowerConditionTracker:
+    """Keeps the latest answer of each slot's power device for the next status write. Thread-safe."""
+
+    def __init__(self, pods: JobPodInspector) -> None:
+        self._pods = pods
+        self._lock = threading.Lock()
+        self._conditions: dict[tuple[str, str], Condition] = {}
+        self._recorded_job_uids: dict[tuple[str, str], str] = {}
+
+    def record_once(self, snapshot: SlotSnapshot, job: Job) -> None:
+        """Call `record` unless this Job's result was already recorded."""
+        if self._recorded_job_uids.get(
+            snapshot.key
+        ) != job.uid and names.ANNOTATION_POWER_ORDER in template_annotations(job):
+            self._recorded_job_uids[snapshot.key] = job.uid
+            self.record(snapshot, job)
+
+    def catch_up(self, snapshot: SlotSnapshot, since: datetime | None) -> None:
+        """After a restart, record the slot's latest Job, which the previous process may not have reported.
+
+        Args:
+            snapshot: The snapshot of a slot with no operation in progress.
+            since: Ignore a Job that ended at or before this time, because there is a newer answer.
+        """
+        if snapshot.key in self._recorded_job_uids or snapshot.slot.spec.power is None:
+            return
+        finished_jobs = [(end, job) for job in snapshot.jobs if job.finished and (end := job_ended_at(job)) is not None]
+        if finished_jobs:
+            end, latest = max(finished_jobs, key=lambda entry: entry[0])
+            if since is None or end > since:
+                self.record_once(snapshot, latest)
+        self._recorded_job_uids.setdefault(snapshot.key, "")
+
+    def check_pending_probe(self, snapshot: SlotSnapshot, job: Job) -> datetime | None:
+        """Record why an unfinished probe Job cannot start, if so. Return when to check again, or None."""
+        problem, check_at = self._pods.check_start_problem(job, snapshot.now)
+        if problem:
+            not_started = new_condition(
+                SlotCondition.POWER, None, "NotAsked", f"Job {job.name} cannot start: {problem}"
+            )
+            with self._lock:
+                self._conditions[snapshot.key] = not_started
+        return check_at
+
+    def no_answer_reason(self, job: Job) -> str:
+        """Return a message for a Job for which `record` found no answer."""
+        return self._pods.last_problem(job) or "it ended without a word"
+
+    def record(self, snapshot: SlotSnapshot, job: Job) -> DeviceAnswer | None:
+        """Record and return a finished Job's driver result. None for a script, or if the pod is gone."""
+        result = self._pods.driver_exit(job)
+        if result is None:
+            return None
+        message = result.message or "it was ended before its driver could speak"
+        status, reason = (
+            _STATUS_AND_REASON[result.reported_power]
+            if result.reported_power
+            else (None, "NotAsked" if result.sent_nothing else "NotProvable")
+        )
+        with self._lock:
+            self._conditions[snapshot.key] = new_condition(
+                SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
+            )
+        return DeviceAnswer(result.reported_power, message)
+
+    def current_condition(self, snapshot: SlotSnapshot) -> Condition | None:
+        """Return the `Power` condition to write, or None if the slot uses scripts or nothing is known to update."""
+        if snapshot.slot.spec.power is None:
+            return None
+        with self._lock:
+            latest = self._conditions.get(snapshot.key)
+        if latest is not None or any(entry.type == SlotCondition.POWER for entry in snapshot.slot.status.conditions):
+            return latest
+        return new_condition(SlotCondition.POWER, None, "NotAsked", NOT_QUERIED_MESSAGE)
+
+
+INDEX_DEVICE: Final = "device"
+"""Index of Jobs by the addresses of the power devices they use."""
+
+
+def devices_of_job(job: Job) -> Iterable[str]:
+    """Return a Job's `INDEX_DEVICE` keys. A Job that runs a script has none."""
+    raw = template_annotations(job).get(names.ANNOTATION_POWER_ORDER)
+    if not raw:
+        return ()
+    try:
+        return {step.address for step in PowerRequest.from_json(raw).steps if step.address}
+    except ValueError:
+        return ()
+
+
+class DeviceCooldown:
+    """Enforces a pause between Jobs that use the same device address.
+
+    Some BMCs allow only one session at a time and take seconds to close it. Jobs that were deleted while running are
+    not taken into account.
+
+    Args:
+        jobs: The Job cache, with `INDEX_DEVICE`.
+        pause: Seconds between the end of one Job and unsuspending the next.
+    """
+
+    def __init__(self, jobs: Lister[Job], pause: float) -> None:
+        self._jobs = jobs
+        self._pause = timedelta(seconds=pause)
+
+    def available_at(self, job: Job, now: datetime) -> datetime | None:
+        """Return when the cooldown of the Job's devices ends, or None if they are available now."""
+        others = [other for address in devices_of_job(job) for other in self._jobs.by_index(INDEX_DEVICE, address)]
+        end_times = [
+            end for other in others if other.finished and (end := job_ended_at(other)) is not None and end <= now
+        ]
+        available_at = max(end_times) + self._pause if end_times else now
+        return available_at if now < available_at else None

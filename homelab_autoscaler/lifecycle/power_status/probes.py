@@ -1,0 +1,232 @@
+"""Probe Jobs, which ask a power device whether its machine is on without changing anything.
+
+A probe runs when a user changes the slot's `infra.homecluster.dev/probe` annotation, and a few minutes after a power
+change. An answer that contradicts the cluster's view is checked once more. Two contradictions in a row set the
+`PowerMismatch` condition. An idle pool runs no probes.
+
+Answers never affect the decision table. A probe starts only while the slot has no operation and no lock, which a
+conditional write enforces. An operation that starts later stops the probe's pod first. See
+docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api import names
+from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
+from homelab_autoscaler.claim.names import job_name
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_status_command
+from homelab_autoscaler.lifecycle.jobs.spec import build_job
+from homelab_autoscaler.lifecycle.lock import read_lock
+from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+    from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+    from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTracker
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client, EventRecorder, Lister
+    from homelab_autoscaler.settings import Settings
+
+log = structlog.get_logger(__name__)
+
+INDEX_PROBE_SLOT: Final = "probed"
+"""Index of probe Jobs by `<namespace>/<slot>`."""
+MAC_PROBE_PREFIX: Final = "mac-"
+"""A `probe` annotation value with this prefix looks for the machine's MAC address instead of its power state."""
+_NO_DEVICE_MESSAGE: Final = "nothing under power of this slot can tell whether its machine is on"
+_MISMATCH_THRESHOLD: Final = 2
+"""The number of consecutive contradictions that sets `PowerMismatch`."""
+
+
+def slot_of_probe(job: Job) -> Iterable[str]:
+    """Return a probe Job's `INDEX_PROBE_SLOT` key. Other Jobs have none."""
+    owner = job.metadata.controller_owner()
+    is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
+    return (f"{job.namespace}/{owner.name}",) if is_probe and owner is not None and owner.kind == "Node" else ()
+
+
+@dataclass(frozen=True, slots=True)
+class ProbeRecord:
+    """The state of a slot's probes, stored in its `probed` annotation.
+
+    Attributes:
+        request: The last value of the `probe` annotation for which a probe was started.
+        started_at: When the latest probe was created.
+        job_uid: The last Job whose answer was read.
+        answer: That answer as text for users, or "" while a probe is running.
+        contradictions: How many consecutive answers contradicted the cluster's view.
+    """
+
+    request: str = ""
+    started_at: datetime | None = None
+    job_uid: str = ""
+    answer: str = ""
+    contradictions: int = 0
+
+    @classmethod
+    def read(cls, slot: Node) -> ProbeRecord:
+        """Return the slot's record, or an empty one if the annotation is missing or unparsable."""
+        try:
+            body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBED, "{}"))
+            strings = [str(body.get(key, "")) for key in ("asked", "job", "answer")]
+            started_at, contradictions = (
+                annotation_values.read_time(body.get("at")),
+                annotation_values.read_count(body.get("against", 0)),
+            )
+        except (ValueError, TypeError, AttributeError):
+            return cls()
+        return cls(strings[0], started_at, strings[1], strings[2], contradictions or 0)
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        fields = {"asked": self.request, "job": self.job_uid, "answer": self.answer, "against": self.contradictions}
+        at = {"at": format_time(self.started_at)} if self.started_at else {}
+        return json.dumps({**at, **{key: value for key, value in fields.items() if value}}, separators=(",", ":"))
+
+
+def power_mismatch_condition(slot: Node) -> Condition | None:
+    """Return the `PowerMismatch` condition if the device keeps contradicting the cluster, otherwise None."""
+    record = ProbeRecord.read(slot)
+    if record.contradictions < _MISMATCH_THRESHOLD:
+        return None
+    message = (
+        f"{record.answer}; the cluster knows otherwise: look at the machine, and at the device that its slot names"
+    )
+    return new_condition(SlotCondition.POWER_MISMATCH, True, "DeviceContradicts", message)
+
+
+class PowerProber:
+    """Creates probe Jobs and records their answers."""
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        jobs: JobClient,
+        job_lister: Lister[Job],
+        power_condition: PowerConditionTracker,
+        recorder: EventRecorder,
+        settings: Settings,
+        options: JobOptions,
+        pool_nodes: Callable[[], Sequence[str]],
+    ) -> None:
+        self._client = client
+        self._jobs = jobs
+        self._job_lister = job_lister
+        self._power_condition = power_condition
+        self._recorder = recorder
+        self._settings = settings
+        self._options = options
+        self._pool_nodes = pool_nodes
+
+    def step(self, snapshot: SlotSnapshot) -> datetime | None:
+        """Record the answer of a finished probe, or start a probe that is due.
+
+        Args:
+            snapshot: The snapshot of a slot for which no power operation is due.
+
+        Returns:
+            When to requeue, or None to wait for a watch event.
+
+        Raises:
+            ConflictError: The slot changed since it was read. No Job was created.
+        """
+        slot, record = snapshot.slot, ProbeRecord.read(snapshot.slot)
+        self._power_condition.catch_up(snapshot, record.started_at)
+        job = next(iter(self._job_lister.by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")), None)
+        if job is not None:
+            if not job.finished:
+                return self._power_condition.check_pending_probe(snapshot, job)
+            self._record_answer(snapshot, record, job)
+            return None
+        request = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
+        user_requested = bool(request) and request != record.request
+        probe_at = snapshot.now if user_requested else self._next_probe_at(snapshot, record)
+        if probe_at is None or snapshot.now < probe_at:
+            return probe_at
+        if snapshot.unfinished_jobs() or read_lock(slot) is not None:
+            return None  # The end of the operation triggers another reconcile.
+        build_command = (
+            build_mac_lookup_command
+            if user_requested and request.startswith(MAC_PROBE_PREFIX)
+            else build_status_command
+        )
+        command = build_command(slot, self._options.driver_image())
+        self._start_probe(slot, command, replace(record, request=request, started_at=snapshot.now, answer=""))
+        return None
+
+    def _next_probe_at(self, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
+        """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
+        delay = timedelta(seconds=self._settings.probe_after)
+        if not delay or build_status_command(snapshot.slot, "") is None:
+            return None
+        if record.contradictions and record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
+            return record.started_at + delay
+        claim = snapshot.owning_claim
+        ready_at = claim.status.ready_at if claim is not None and claim.phase is ClaimPhase.READY else None
+        power_changed_at = ready_at or (snapshot.shutdown_ended_at() if snapshot.is_proven_off else None)
+        if (
+            power_changed_at is None
+            or snapshot.now >= power_changed_at + 3 * delay
+            or (record.started_at and record.started_at >= power_changed_at + delay)
+        ):
+            return None  # No recent power change, or it was already probed.
+        return power_changed_at + delay
+
+    def _start_probe(self, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
+        if command is None:
+            self._write_record(slot, replace(record, answer=_NO_DEVICE_MESSAGE))
+            return
+        assert record.started_at is not None
+        name = job_name(slot.name, f"probe-{int(record.started_at.timestamp())}", slot.uid)
+        body = build_job(name, names.JOB_TYPE_PROBE, slot, None, command, self._options, self._pool_nodes())
+        self._write_record(slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
+        self._jobs.create_probe(body)
+        log.info("device asked for its status", slot=slot.name, job=name)
+
+    def _record_answer(self, snapshot: SlotSnapshot, record: ProbeRecord, job: Job) -> None:
+        """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
+        if record.job_uid != job.uid:
+            answer = self._power_condition.record(snapshot, job)
+            contradictions = record.contradictions + 1 if answer and _contradicts_cluster(snapshot, answer.power) else 0
+            message = sanitize_message(answer.message if answer else self._power_condition.no_answer_reason(job), 400)
+            self._write_record(
+                snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
+            )
+            if contradictions == _MISMATCH_THRESHOLD:
+                self._recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
+        self._jobs.delete(job)
+
+    def _write_record(self, slot: Node, record: ProbeRecord) -> None:
+        version = slot.metadata.resource_version
+        metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBED: record.serialize()}}
+        self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+
+
+def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> bool:
+    """Return whether the answer contradicts a Ready Node or a proven shutdown.
+
+    "On" is accepted for a machine that may be asleep, because devices report sleep inconsistently.
+    """
+    if reported is Action.OFF:
+        return snapshot.power is PowerState.ON
+    power = snapshot.slot.spec.power
+    may_sleep = snapshot.slot.keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
+    return reported is Action.ON and snapshot.is_proven_off and not snapshot.is_kubelet_running and not may_sleep

@@ -1,0 +1,169 @@
+"""Describes a machine's power state for users, in the same terms everywhere.
+
+In the decision table, "off" only means that the Node is not Ready. User-facing text is more precise. A machine with a
+live kubelet is on, even if it is NotReady. A machine without a heartbeat may be off, hung or partitioned. It is called
+off only after a successful shutdown Job.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+
+if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+_MAX_MESSAGE_LENGTH: Final = 256
+"""The maximum number of characters quoted from a kubelet's message."""
+_NUMBERS_WITH_UNITS: Final = re.compile(r"(\d[\d.,:]*\s?(ns|us|µs|ms|s|m|h|d|%|[KMGT]i?B?)?)+")
+
+
+class KnownPower(StrEnum):
+    """A machine's power state as shown to users."""
+
+    ON = "on"
+    """The Node is Ready."""
+    NOT_READY = "on, not ready"
+    """The kubelet is running, but the Node is not Ready."""
+    SILENT = "silent"
+    """There is no heartbeat. The machine is off, hung or partitioned from the cluster."""
+    OFF = "off"
+    """A shutdown Job powered the machine off, and there has been no heartbeat since."""
+    NO_NODE = "no node"
+    """No Node is registered, and there is no proof that the machine is off."""
+    UNKNOWN = "unknown"
+    """The Node is not Ready, and it is not known yet whether the kubelet is running."""
+
+
+POWER_REASONS: Final = {
+    KnownPower.ON: "On",
+    KnownPower.NOT_READY: "OnNotReady",
+    KnownPower.SILENT: "Silent",
+    KnownPower.OFF: "Off",
+    KnownPower.NO_NODE: "NoNode",
+    KnownPower.UNKNOWN: "Unknown",
+}
+"""The condition reason for each state."""
+
+
+def power_from_node(node: CoreNode | None, *, powered_off: bool) -> KnownPower:
+    """Return the power state based only on the Node's Ready condition.
+
+    Args:
+        node: The Node, or None if it does not exist.
+        powered_off: Whether a shutdown Job is known to have powered the machine off.
+    """
+    ready = node.condition("Ready") if node else None
+    if ready is not None and ready.status in {"True", "False"}:
+        return KnownPower.ON if ready.status == "True" else KnownPower.NOT_READY
+    if powered_off:
+        return KnownPower.OFF
+    if node is None:
+        return KnownPower.NO_NODE
+    return KnownPower.SILENT if ready is not None else KnownPower.UNKNOWN
+
+
+def kubelet_reports_status(node: CoreNode | None) -> bool:
+    """Return whether the Node's Ready condition is True or False, which only a running kubelet reports."""
+    return power_from_node(node, powered_off=False) in {KnownPower.ON, KnownPower.NOT_READY}
+
+
+def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
+    """Return the power state based on the Node, the heartbeat and the slot's shutdown history."""
+    if snapshot.power is PowerState.ON:
+        return KnownPower.ON
+    if snapshot.is_kubelet_running:
+        return KnownPower.NOT_READY
+    from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
+    if from_node is KnownPower.NOT_READY or (
+        from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
+    ):
+        return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.SILENT
+    return from_node
+
+
+def describe_power(snapshot: SlotSnapshot) -> str:
+    """Return a sentence that describes the power state of the slot's machine."""
+    name, ready = snapshot.node_name, snapshot.node.condition("Ready") if snapshot.node else None
+    match power_from_snapshot(snapshot):
+        case KnownPower.ON:
+            return f"node {name} is Ready"
+        case KnownPower.NOT_READY:
+            return f"on, not usable: {describe_not_ready(snapshot.node, detail=not _is_booting(snapshot))}"
+        case KnownPower.SILENT:
+            reason = f" ({sanitize_message(ready.reason, 128)})" if ready and ready.reason else ""
+            return f"node {name} is silent{reason}: its machine is off, hung or cut off"
+        case KnownPower.OFF:
+            return f"a shutdown Job switched the machine off; node {name} is silent"
+        case KnownPower.NO_NODE:
+            return f"no node {name} is registered"
+        case KnownPower.UNKNOWN:
+            return f"node {name} is not Ready; whether its kubelet lives is not known yet"
+
+
+def describe_not_ready(node: CoreNode | None, *, detail: bool = True) -> str:
+    """Return why a Node with a live kubelet is not Ready.
+
+    Args:
+        node: The Node.
+        detail: Include the kubelet's message. Turn this off during a boot, when each new message would cause a status
+            write.
+    """
+    ready = node.condition("Ready") if node else None
+    if ready is None:
+        return "its kubelet renews its Lease, and the node has no Ready condition"
+    if ready.status == "Unknown":
+        return "its kubelet renews its Lease, and no status of it arrives"
+    reason = sanitize_message(ready.reason, 128) or "Ready is False"
+    message = sanitize_message(ready.message, _MAX_MESSAGE_LENGTH) if detail else ""
+    return f"{reason}: {message}" if message else reason
+
+
+def stable_message(message: str, previous: str) -> str:
+    """Return `previous` if `message` differs only in numbers, such as "last seen active 3m5s ago".
+
+    This avoids a status write for each new number.
+    """
+    return previous if _NUMBERS_WITH_UNITS.sub("#", message) == _NUMBERS_WITH_UNITS.sub("#", previous) else message
+
+
+def describe_unconfirmed_shutdown(record: ShutdownRecord) -> str:
+    """Return a message that the machine may still be on because its shutdown Jobs failed."""
+    summary = "its shutdown Job found nobody" if record.unreachable else "every shutdown Job failed"
+    detail = f" ({record.last_error})" if record.last_error else ""
+    return f"{summary}{detail}: whether the machine is off is not known"
+
+
+def last_claim_powered_off(slot: Node) -> bool:
+    """Return whether the slot's last claim completed with the machine confirmed off."""
+    last_claim = slot.status.last_claim
+    power_unknown = any(
+        entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions
+    )
+    completed = (
+        last_claim is not None
+        and last_claim.phase is ClaimPhase.COMPLETED
+        and last_claim.reason is not Reason.ABANDONED
+    )
+    return completed and not power_unknown
+
+
+def _is_known_off(snapshot: SlotSnapshot) -> bool:
+    """Return whether a successful shutdown Job, or else the last claim, shows that the machine is off."""
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine and not snapshot.is_proven_off:
+        return False
+    return snapshot.is_proven_off or (claim is None and last_claim_powered_off(snapshot.slot))
+
+
+def _is_booting(snapshot: SlotSnapshot) -> bool:
+    claim = snapshot.owning_claim
+    return claim is not None and claim.wants_machine and claim.phase is not ClaimPhase.READY

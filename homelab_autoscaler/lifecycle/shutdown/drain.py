@@ -1,0 +1,298 @@
+"""Cordons and drains a Node before its machine is powered off.
+
+`ShutdownDrainer.step` does the work, and `ShutdownDrainer.remaining_work` verifies it just before the power command. A
+machine with a live kubelet is not powered off until its Node is unschedulable and empty, or the drain timeout has
+passed. The timeout comes from the claim or else the Group. Its start is stored on the slot, so API denials and manual
+changes to the Node cannot postpone it.
+
+A pod that bypasses the scheduler and is bound to the Node after the last check is not protected. See
+docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.control_plane import control_plane_marker
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.patches import (
+    drain_patch_with_fallbacks,
+    drain_taint_time,
+    is_unschedulable,
+    was_uncordoned_during_drain,
+)
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import ApiError
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Drain
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.eviction import EvictionProgress, PodEvictor
+    from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import EventRecorder
+    from homelab_autoscaler.settings import Settings
+
+_MAX_LISTED: Final = 3
+"""The maximum number of pods or volumes listed in a message."""
+
+
+@dataclass(frozen=True, slots=True)
+class DrainWait:
+    """The reason that the machine cannot be powered off yet.
+
+    Attributes:
+        requeue_at: When to run the next step.
+        conditions: Slot conditions that explain the wait and when it ends.
+        detach_started_at: When the wait for volumes began. The caller stores it on the slot.
+    """
+
+    requeue_at: datetime
+    conditions: tuple[Condition, ...] = ()
+    detach_started_at: datetime | None = None
+
+
+def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
+
+    The shutdown record is authoritative. The taint's time is a fallback for a record that has no start.
+    """
+    record = ShutdownRecord.read(snapshot.slot)
+    if record.claim_uid != (snapshot.owning_claim.uid if snapshot.owning_claim else ""):
+        return None
+    started_at = record.drain_started_at
+    if started_at is None and record.job_name and snapshot.node is not None:
+        started_at = drain_taint_time(snapshot.node)
+    return started_at if started_at is not None and started_at <= snapshot.now else None
+
+
+def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
+    """Return the claim's drain timeout, or None if the pool's applies.
+
+    Whoever deletes a claim can set a timeout, and a more urgent request may follow. Once the drain has begun, the
+    timeout stored on the slot can only be shortened.
+    """
+    requested = snapshot.owning_claim.spec.drain_timeout if snapshot.owning_claim else None
+    if current_drain_start(snapshot) is None:
+        return requested
+    recorded = snapshot.shutdown_record.drain_timeout
+    current = snapshot.group.spec.drain.timeout if recorded is None and snapshot.group else recorded
+    return requested if requested is not None and (current is None or requested <= current) else recorded
+
+
+def effective_drain_spec(snapshot: SlotSnapshot) -> Drain | None:
+    """Return the pool's drain settings with the claim's timeout applied, or None without a pool."""
+    if snapshot.group is None:
+        return None
+    drain_spec, timeout = snapshot.group.spec.drain, claim_drain_timeout(snapshot)
+    return drain_spec if timeout is None else drain_spec.model_copy(update={"timeout": timeout})
+
+
+class ShutdownDrainer:
+    """Drains a slot's Node in non-blocking steps.
+
+    Args:
+        operator_node: The name of the Node that runs the operator, or "" if unknown.
+    """
+
+    def __init__(
+        self,
+        nodes: NodeWriter,
+        evictor: PodEvictor,
+        volumes: VolumeReader,
+        recorder: EventRecorder,
+        settings: Settings,
+        *,
+        operator_node: str = "",
+    ) -> None:
+        self._nodes = nodes
+        self._evictor = evictor
+        self._volumes = volumes
+        self._recorder = recorder
+        self._settings = settings
+        self._operator_node = operator_node
+
+    def protection_reason(self, snapshot: SlotSnapshot) -> str:
+        """Return why the machine must never be powered off, or "" if it may be."""
+        node = snapshot.node
+        if node is None or snapshot.slot.spec.allow_control_plane:
+            return ""
+        if marker := control_plane_marker(node):
+            return f"node {node.name} has a control-plane role ({marker}): set spec.allowControlPlane to power it off"
+        if self._operator_node and node.name == self._operator_node:
+            return f"node {node.name} runs this manager: move the manager, or set spec.allowControlPlane"
+        return ""
+
+    def remaining_work(self, snapshot: SlotSnapshot) -> str:
+        """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""
+        node, drain_spec, started_at = snapshot.node, effective_drain_spec(snapshot), current_drain_start(snapshot)
+        if not snapshot.needs_drain or node is None or drain_spec is None:
+            return ""
+        if started_at is not None and snapshot.now >= started_at + drain_spec.timeout:
+            return ""
+        if not is_unschedulable(node):
+            return f"node {node.name} is not cordoned"
+        remaining = self._evictor.remaining_pods(node)
+        return (
+            f"on node {node.name} runs {_summarize([f'{pod.namespace}/{pod.name}' for pod in remaining])}"
+            if remaining
+            else ""
+        )
+
+    def step(
+        self, snapshot: SlotSnapshot, started_at: datetime | None, *, already_reported: bool = False
+    ) -> DrainWait | None:
+        """Cordon the Node and evict its pods. Return None once the drain is finished.
+
+        Args:
+            snapshot: The slot's snapshot.
+            started_at: When the drain began, or None if it begins now.
+            already_reported: An earlier step finished the drain and has reported the pods that remained.
+
+        Raises:
+            ConflictError: The Node changed since it was read. The next step decides again.
+        """
+        node, drain_spec = snapshot.node, effective_drain_spec(snapshot)
+        if not snapshot.needs_drain or node is None or drain_spec is None:
+            return None
+        started_at = started_at or snapshot.now
+        deadline = started_at + drain_spec.timeout
+        node, cordon_error = self._cordon(snapshot, node, started_at)
+        if not is_unschedulable(node) and snapshot.now < deadline:
+            # Do not evict yet. Replacement pods could be scheduled back onto the Node.
+            return self._handle_cordon_failure(snapshot, node, cordon_error, drain_spec, deadline)
+        try:
+            progress = self._evictor.step(node, started_at, drain_spec)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            return self._handle_pod_list_denied(snapshot, node, error, deadline, already_reported=already_reported)
+        cordon_problem = (
+            ""
+            if is_unschedulable(node) or cordon_error is None
+            else f"it could not be cordoned: {cordon_error.message}"
+        )
+        wait_for_forced = progress.forced and _waits_for_forced_pods(snapshot, drain_spec)
+        if (progress.forced or cordon_problem) and not already_reported:
+            details = "; ".join(part for part in (cordon_problem, _summarize(progress.blocking_pods, "; ")) if part)
+            dedupe_key = (format_time(started_at),) if wait_for_forced else None
+            self._recorder.event(
+                snapshot.slot, "Warning", events.DRAIN_FORCED, f"node {node.name}: {details}", dedupe=dedupe_key
+            )
+        if (
+            wait_for_forced
+            and not already_reported
+            and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait)
+        ):
+            return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_pass))
+        if progress.done:
+            return None
+        delay = self._settings.finalizer_poll if progress.all_denied else self._settings.drain_pass
+        return DrainWait(
+            min(snapshot.now + timedelta(seconds=delay), deadline), _blocked_conditions(progress, drain_spec, deadline)
+        )
+
+    def wait_for_volumes(self, snapshot: SlotSnapshot, started_at: datetime | None) -> DrainWait | None:
+        """Wait for the evicted pods' volumes to detach. Return None once they have or the wait has timed out.
+
+        A clean detach needs a running kubelet. A claim with a drain timeout of zero skips this wait.
+
+        Args:
+            snapshot: The slot's snapshot. The Node is already drained.
+            started_at: When this wait began, or None if it begins now.
+        """
+        node = snapshot.node
+        if node is None or not snapshot.needs_drain or claim_drain_timeout(snapshot) == timedelta():
+            return None
+        attached = self._volumes.awaiting_detach(node)
+        if not attached:
+            return None
+        started_at = (
+            started_at if started_at is not None and started_at <= snapshot.now else snapshot.now.replace(microsecond=0)
+        )
+        deadline = started_at + timedelta(seconds=self._settings.detach_wait)
+        details = f"volumes are attached to node {node.name} whose pods have left: {_summarize(attached)}"
+        if snapshot.now >= deadline:
+            message = f"{details}; the machine is switched off with them"
+            self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
+            return None
+        message = f"{details}; waited for until {format_time(deadline)}, then the machine is switched off with them"
+        blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.VOLUMES_ATTACHED, message)
+        delay = timedelta(seconds=min(self._settings.drain_pass * 5, self._settings.finalizer_poll))
+        return DrainWait(min(deadline, snapshot.now + delay), (blocked,), started_at)
+
+    def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[CoreNode, ApiError | None]:
+        """Cordon and taint the Node. If that is denied, try each alone, because either one is enough."""
+        uncordoned = was_uncordoned_during_drain(node)
+        first_error: ApiError | None = None
+        for patch in drain_patch_with_fallbacks(node, started_at):
+            node, error = self._nodes.try_apply(node, patch)
+            if error is None:
+                if uncordoned and node.spec.unschedulable:
+                    message = f"somebody uncordoned node {node.name} while it is drained: cordoned again"
+                    self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
+                return node, None if first_error is None or is_unschedulable(node) else first_error
+            first_error = first_error or error
+            if not error.refused:
+                break
+        return node, first_error
+
+    def _handle_cordon_failure(
+        self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError | None, drain_spec: Drain, deadline: datetime
+    ) -> DrainWait:
+        reason = error.message if error else "its cordon did not hold"
+        message = f"node {node.name} cannot be cordoned: {reason}. It is tried until {format_time(deadline)}: {_describe_deadline_action(drain_spec)}"
+        blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.CORDON_REFUSED, message)
+        self._recorder.event(snapshot.slot, "Warning", events.CORDON_REFUSED, message)
+        is_denied = error is not None and error.refused
+        delay = self._settings.finalizer_poll if is_denied else self._settings.drain_pass
+        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=delay)), (blocked,))
+
+    def _handle_pod_list_denied(
+        self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError, deadline: datetime, *, already_reported: bool
+    ) -> DrainWait | None:
+        """Handle a denied pod list like pods that cannot be evicted: wait until the drain deadline."""
+        message = f"the pods on node {node.name} cannot be listed: {error.message}"
+        if snapshot.now >= deadline:
+            if not already_reported:
+                message = f"{message}; the machine is switched off with what is left there"
+                self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message)
+            return None
+        message = f"{message}. It is tried until {format_time(deadline)}: then the machine is switched off with what is left there"
+        blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message)
+        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.finalizer_poll)), (blocked,))
+
+
+def _waits_for_forced_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:
+    """Return whether to wait for force-deleted pods, because a power driver may cut power within a second."""
+    return snapshot.slot.spec.shutdown_pod_spec is None and drain_spec.force and bool(drain_spec.timeout)
+
+
+def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> str:
+    """Join the first few entries and add the number of remaining ones."""
+    more = len(entries) - _MAX_LISTED
+    return separator.join(entries[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
+
+
+def _describe_deadline_action(drain_spec: Drain) -> str:
+    """Describe what happens at the deadline, in words that hold even if requests are denied."""
+    if drain_spec.force:
+        return "then what is left there is deleted, as far as the API server allows, and the machine is switched off"
+    return "then the machine is switched off with what is left there"
+
+
+def _blocked_conditions(progress: EvictionProgress, drain_spec: Drain, deadline: datetime) -> tuple[Condition, ...]:
+    """Return a `DrainBlocked` condition that lists the blocking pods and the deadline, if there are any."""
+    if not progress.blocking_pods:
+        return ()
+    message = f"{_summarize(progress.blocking_pods, '; ')}: waited for until {format_time(deadline)}; {_describe_deadline_action(drain_spec)}"
+    return (new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message),)

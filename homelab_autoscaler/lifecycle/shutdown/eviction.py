@@ -1,0 +1,208 @@
+"""Evicts or deletes the pods on a Node, in steps that do not block a reconcile for long.
+
+DaemonSet pods, mirror pods and finished pods are skipped. PodDisruptionBudgets are respected until the drain timeout.
+After that, the Group's `drain.force` decides whether the remaining pods are deleted or left running until the
+power-off.
+
+A denied request affects only its own pod. The other pods are still tried, and the timeout still applies.
+"""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Pod
+from homelab_api.meta import format_time
+from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, TooManyRequestsError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Drain
+    from homelab_autoscaler.runtime import Client, Clock
+
+_SHORT_GRACE_SECONDS: Final = 3.0
+"""The one-second grace period of an ejected pod, plus an allowance for clock skew against the API server."""
+_MAX_CONCURRENT_DELETES: Final = 48
+"""High enough to send all deletes in one batch, and lower than the client's connection pool size.
+
+A second batch would queue behind the cluster activity that the first one causes.
+"""
+_STUCK_AFTER: Final = timedelta(seconds=10)
+"""How long a pod must outlive its grace period before it is reported as stuck."""
+
+
+@dataclass(frozen=True, slots=True)
+class EvictionProgress:
+    """The result of one eviction step.
+
+    Attributes:
+        done: There is nothing more to wait for.
+        blocking_pods: Sorted `namespace/name: reason` entries for users. Pods that are terminating normally are left
+            out, so the list is stable between steps.
+        forced: The timeout passed while pods remained.
+        all_denied: Eviction is persistently denied for every pod that is not yet terminating, so frequent retries are
+            pointless.
+    """
+
+    done: bool
+    blocking_pods: tuple[str, ...] = ()
+    forced: bool = False
+    all_denied: bool = False
+
+
+def needs_eviction(pod: Pod) -> bool:
+    """Return whether a drain has to remove this pod."""
+    if pod.status.phase in {"Succeeded", "Failed"} or names.ANNOTATION_MIRROR_POD in pod.metadata.annotations:
+        return False
+    owner = pod.metadata.controller_owner()
+    return owner is None or owner.kind != "DaemonSet"
+
+
+def _is_pdb_violation(error: ApiError) -> bool:
+    """Return whether a 429 response comes from a PodDisruptionBudget and not from API server load shedding."""
+    if not isinstance(error, TooManyRequestsError):
+        return False
+    return error.disruption_budget or "budget" in error.message.lower()
+
+
+class PodEvictor:
+    """Removes the pods from a Node."""
+
+    def __init__(self, client: Client, clock: Clock, step_seconds: float) -> None:
+        self._client = client
+        self._clock = clock
+        self._step_seconds = step_seconds
+
+    def remaining_pods(self, node: CoreNode) -> list[Pod]:
+        """List the pods that a drain still has to remove, uncached."""
+        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node.name}").items
+        return sorted((pod for pod in pods if needs_eviction(pod)), key=lambda pod: (pod.namespace, pod.name))
+
+    def step(self, node: CoreNode, started_at: datetime, drain_spec: Drain) -> EvictionProgress:
+        """Evict as many pods as the time limit of one step allows.
+
+        Args:
+            node: The Node, already cordoned and tainted.
+            started_at: When the drain began. The timeout counts from here.
+            drain_spec: The timeout and the `force` setting.
+        """
+        remaining = self.remaining_pods(node)
+        if not remaining:
+            return EvictionProgress(done=True)
+        if self._clock.now() >= started_at + drain_spec.timeout:
+            return self._finish_on_timeout(remaining, force=drain_spec.force)
+        step_deadline = self._clock.monotonic() + self._step_seconds
+        blocking = []
+        denied_count = 0
+        # Start at a different pod each time, so that pods blocked by a PodDisruptionBudget do not use up every step.
+        offset = int((self._clock.now() - started_at).total_seconds() / self._step_seconds) % len(remaining)
+        for pod in [*remaining[offset:], *remaining[:offset]]:
+            if self._clock.monotonic() >= step_deadline:
+                break
+            reason, is_denied = (self._stuck_reason(pod), False) if pod.deleting else self._evict(pod)
+            if reason:
+                blocking.append(f"{pod.namespace}/{pod.name}: {reason}")
+            denied_count += is_denied
+        terminating_count = sum(pod.deleting for pod in remaining)
+        all_denied = 0 < denied_count == len(remaining) - terminating_count
+        return EvictionProgress(done=False, blocking_pods=tuple(sorted(blocking)), all_denied=all_denied)
+
+    def eject(self, node: CoreNode, keep: Callable[[Pod], bool], force_after: timedelta) -> list[str]:
+        """Delete all pods immediately for a reclaim, ignoring PodDisruptionBudgets.
+
+        The deletes are sent concurrently with a grace period of one second. Pods that remain after `force_after` are
+        force-deleted, but only if the Node is Ready. On any other Node their containers may still be running.
+
+        Args:
+            node: The Node, already cordoned.
+            keep: Selects pods to keep, in addition to those that every drain skips.
+            force_after: How long a pod may remain after its deletion timestamp.
+
+        Returns:
+            The `namespace/name` of every pod that still existed, including terminating ones.
+        """
+        remaining = [pod for pod in self.remaining_pods(node) if not keep(pod)]
+        ready = node.condition("Ready")
+        now, may_force = self._clock.now(), ready is not None and ready.status == "True"
+        deletions: list[tuple[Pod, int]] = []
+        for pod in remaining:
+            deletion_time = pod.metadata.deletion_timestamp
+            # An earlier drain may have evicted the pod with its full grace period. A second delete shortens it.
+            if deletion_time is None or (deletion_time - now).total_seconds() > _SHORT_GRACE_SECONDS:
+                deletions.append((pod, 1))
+            elif may_force and now >= deletion_time + force_after:
+                deletions.append((pod, 0))
+        if deletions:
+            with ThreadPoolExecutor(
+                min(_MAX_CONCURRENT_DELETES, len(deletions)), thread_name_prefix="eject"
+            ) as executor:
+                # Copy the context so that API denials are attributed to this reconcile's slot.
+                futures = [
+                    executor.submit(copy_context().run, self._delete_with_grace, pod, grace) for pod, grace in deletions
+                ]
+                for future in futures:
+                    future.result()
+        return [f"{pod.namespace}/{pod.name}" for pod in remaining]
+
+    def _delete_with_grace(self, pod: Pod, grace: int) -> None:
+        """Delete one pod. An error response is ignored, so that it does not affect the other pods."""
+        try:
+            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace)
+        except (NotFoundError, ConflictError):
+            return
+        except ApiError as error:
+            if not error.status:
+                raise
+
+    def _evict(self, pod: Pod) -> tuple[str, bool]:
+        """Request the pod's eviction. Return the failure reason ("" if none) and whether it is persistent."""
+        try:
+            self._client.evict(pod)
+        except (NotFoundError, ConflictError):
+            return "", False
+        except ApiError as error:
+            if _is_pdb_violation(error):
+                return "a disruption budget does not allow its eviction yet", False
+            return f"its eviction failed: {error.message}", error.refused
+        return "", False
+
+    def _stuck_reason(self, pod: Pod) -> str:
+        """Return why a terminating pod is overdue, or "" if it is not."""
+        deletion_time = pod.metadata.deletion_timestamp
+        if deletion_time is None or self._clock.now() < deletion_time + _STUCK_AFTER:
+            return ""
+        finalizer_note = f", held by finalizers {', '.join(pod.metadata.finalizers)}" if pod.metadata.finalizers else ""
+        return f"it should have ended by {format_time(deletion_time)}{finalizer_note}"
+
+    def _finish_on_timeout(self, remaining: list[Pod], *, force: bool) -> EvictionProgress:
+        """Finish the drain at its timeout: list the remaining pods, and delete them if `force` is set."""
+        entries = [
+            f"{pod.namespace}/{pod.name}: past the drain limit{self._delete_after_timeout(pod) if force else ''}"
+            for pod in remaining
+        ]
+        return EvictionProgress(done=True, blocking_pods=tuple(entries), forced=True)
+
+    def _delete_after_timeout(self, pod: Pod) -> str:
+        """Delete a pod that remains after the timeout. Return a suffix for its entry in the message.
+
+        An error response affects only this pod. A connection error aborts the step, and the next step retries.
+        """
+        if pod.deleting:
+            return f", {reason}" if (reason := self._stuck_reason(pod)) else ""
+        try:
+            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid)
+        except (NotFoundError, ConflictError):
+            return ""
+        except ApiError as error:
+            if not error.status:
+                raise
+            return f", and its deletion was refused: {error.message}"
+        return ""

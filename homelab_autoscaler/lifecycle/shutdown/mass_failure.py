@@ -1,0 +1,149 @@
+"""Detects many machines in a pool losing their heartbeat together, as in a power cut or network partition.
+
+During a suspected mass failure, automatic shutdowns are delayed and ready claims do not fail as MachineGone. The delay
+ends after one boot window or when half of the machines are back. Each remaining machine then gets its full grace
+period, and delayed operations run one at a time. Startups and deleted claims are never delayed.
+
+Everything is computed from claims, so it survives a restart. As an exception to the rule that conditions are only
+informational, it reads the transition time of `MachineObservedOff`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Reason
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.runtime import Lister
+    from homelab_autoscaler.settings import Settings
+
+
+@dataclass(frozen=True, slots=True)
+class MassFailure:
+    """A suspected mass failure in one pool.
+
+    Attributes:
+        lost_count: How many machines with a ready claim have no heartbeat.
+        ready_count: How many claims are ready and not being deleted.
+        since: When the last of those heartbeats stopped.
+        until: When delayed operations begin to run, one at a time.
+    """
+
+    lost_count: int
+    ready_count: int
+    since: datetime
+    until: datetime
+
+
+def heartbeat_lost_at(claim: NodeClaim) -> datetime | None:
+    """Return when a ready claim's machine lost its heartbeat, or None if its kubelet is running."""
+    observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
+    return observed_off.last_transition_time if observed_off and observed_off.status == "True" else None
+
+
+def heartbeat_recovered_at(claim: NodeClaim) -> datetime | None:
+    """Return when a ready claim's machine regained its heartbeat, or None if it has not or never lost it."""
+    observed_off = claim.condition(ClaimCondition.MACHINE_OBSERVED_OFF)
+    return observed_off.last_transition_time if observed_off and observed_off.status == "False" else None
+
+
+def pool_claims(slots: Iterable[Node], claims: Lister[NodeClaim]) -> list[NodeClaim]:
+    """Return all claims for the given slots."""
+    return [claim for slot in slots for claim in claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")]
+
+
+def detect_mass_failure(claims: Sequence[NodeClaim], settings: Settings) -> MassFailure | None:
+    """Return the mass failure that a pool's claims indicate, or None."""
+    ready = _ready_claims(claims)
+    loss_times = _heartbeat_loss_times(ready)
+    threshold = _failure_threshold(ready, settings)
+    window = timedelta(seconds=settings.mass_failure_window)
+    for index in range(threshold - 1, len(loss_times)):
+        if loss_times[index] - loss_times[index - threshold + 1] <= window:
+            return MassFailure(
+                len(loss_times), len(ready), loss_times[-1], loss_times[-1] + _longest_boot_window(ready, settings)
+            )
+    return None
+
+
+def detect_partial_recovery(claims: Sequence[NodeClaim], settings: Settings) -> MassFailure | None:
+    """Return the mass failure that a pool is recovering from, or None. `until` is when half was back.
+
+    Claims do not record when a recovered machine failed. A machine that recovered after the first remaining failure is
+    assumed to have failed with it. A rolling restart can therefore be mistaken for a mass failure. That only delays the
+    handling of a dead machine, and never for longer than if no machine had recovered.
+    """
+    ready = _ready_claims(claims)
+    loss_times = _heartbeat_loss_times(ready)
+    threshold = _failure_threshold(ready, settings)
+    if not loss_times:
+        return None
+    recovery_times = sorted(
+        at for claim in ready if (at := heartbeat_recovered_at(claim)) is not None and at > loss_times[0]
+    )
+    if len(loss_times) >= threshold or len(loss_times) + len(recovery_times) < threshold:
+        return None
+    half_recovered_at = recovery_times[len(loss_times) + len(recovery_times) - threshold]
+    return MassFailure(
+        len(loss_times),
+        len(ready),
+        loss_times[-1],
+        min(half_recovered_at, loss_times[-1] + _longest_boot_window(ready, settings)),
+    )
+
+
+def _ready_claims(claims: Sequence[NodeClaim]) -> list[NodeClaim]:
+    return [claim for claim in claims if claim.phase is ClaimPhase.READY and not claim.deleting]
+
+
+def _heartbeat_loss_times(ready: Sequence[NodeClaim]) -> list[datetime]:
+    return sorted(since for claim in ready if (since := heartbeat_lost_at(claim)) is not None)
+
+
+def _failure_threshold(ready: Sequence[NodeClaim], settings: Settings) -> int:
+    """Return how many machines must fail together to count as a mass failure."""
+    return max(settings.mass_failure_min, int(len(ready) * settings.mass_failure_fraction) + 1)
+
+
+def _longest_boot_window(ready: Sequence[NodeClaim], settings: Settings) -> timedelta:
+    return timedelta(seconds=max(settings.boot_window(claim.spec.max_node_provision_time) for claim in ready))
+
+
+def last_machine_gone_at(claims: Iterable[NodeClaim]) -> datetime | None:
+    """Return when the most recent of these claims failed as MachineGone, or None."""
+    ends = [claim.status.finished_at for claim in claims if claim.status.reason is Reason.MACHINE_GONE]
+    return max((at for at in ends if at is not None), default=None)
+
+
+def delayed_until(
+    failure: MassFailure | None,
+    position: int,
+    now: datetime,
+    settings: Settings,
+    *,
+    previous_at: datetime | None = None,
+) -> datetime | None:
+    """Return until when an operation is delayed by a mass failure, or None if it may run.
+
+    Args:
+        failure: The suspected mass failure, if any.
+        position: The operation's zero-based position among those that wait.
+        now: The current time.
+        settings: Provides the interval between delayed operations.
+        previous_at: When the previous delayed operation ran. Finished operations leave the queue, which can end the
+            mass failure itself. This keeps the remaining ones spaced out.
+    """
+    candidates = (
+        [failure.until + timedelta(seconds=position * settings.mass_failure_pace)] if failure is not None else []
+    )
+    if previous_at is not None and previous_at <= now:
+        candidates.append(previous_at + timedelta(seconds=(position + 1) * settings.mass_failure_pace))
+    run_at = max(candidates, default=now)
+    return run_at if now < run_at else None

@@ -1,0 +1,82 @@
+"""Deletes the Kubernetes Node of a machine that is confirmed off.
+
+The deletion waits for attached volumes, which refer to the Node, and is retried if the API server denies it. Both waits
+time out, so they never block the caller forever. An event reports anything that is left behind.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api.meta import format_time
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.phase import describe_finalizers
+from homelab_autoscaler.runtime import ApiError
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import EventRecorder
+    from homelab_autoscaler.settings import Settings
+
+
+class NodeDeleter:
+    """Deletes the Nodes of machines that are confirmed off."""
+
+    def __init__(self, nodes: NodeWriter, volumes: VolumeReader, recorder: EventRecorder, settings: Settings) -> None:
+        self._nodes = nodes
+        self._volumes = volumes
+        self._recorder = recorder
+        self._settings = settings
+
+    def step(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
+        """Delete the slot's Node, unless the slot, the Group or a control-plane role requires keeping it.
+
+        Args:
+            snapshot: The slot's snapshot. The machine is confirmed off.
+            off_since: When the machine went off. If None, nothing is waited for.
+
+        Returns:
+            When to requeue, or None if there is nothing more to wait for. The Node may still exist.
+
+        Raises:
+            ConflictError: The Node changed since it was read. The machine may be running again.
+        """
+        node = snapshot.node
+        if (
+            node is None
+            or node.deleting
+            or snapshot.identity.wrong_machine
+            or not self._nodes.may_delete(node, snapshot.slot, snapshot.group)
+        ):
+            return None  # A terminating Node is only waiting for other controllers' finalizers.
+        deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
+        attached = self._volumes.attached(node)
+        requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.finalizer_poll))
+        if attached:
+            details = f"volumes are still attached to node {node.name}: {', '.join(attached)}"
+            if snapshot.now < deadline:
+                message = f"{details}; its node object waits for them until {format_time(deadline)}"
+                self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
+                return requeue_at
+            self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, f"{details}; its node object goes")
+        try:
+            self._nodes.delete_if_allowed(node, snapshot.slot, snapshot.group)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            will_retry = snapshot.now < deadline
+            outlook = (
+                f"tried until {format_time(deadline)}" if will_retry else "it stays until the next boot, or a hand"
+            )
+            message = f"node {node.name} of a machine that is off could not be deleted, {outlook}: {error.message}"
+            self._recorder.event(snapshot.slot, "Warning", events.NODE_DELETE_REFUSED, message)
+            return requeue_at if will_retry else None
+        if node.metadata.finalizers:
+            message = f"node {node.name} of a machine that is off was asked to go: {describe_finalizers(node)}"
+            self._recorder.event(snapshot.slot, "Normal", events.NODE_DELETION_WAITS, message)
+        return None

@@ -1,0 +1,252 @@
+"""The shutdown record: a slot annotation with the current shutdown's progress and recent history.
+
+It outlives operator restarts and claims, and is written together with the lock. Its history limits how often a
+power-off command can be sent. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_duration, format_time
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.settings import Settings
+
+_TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "leftSince")
+
+
+@dataclass(frozen=True, slots=True)
+class ShutdownRecord:
+    """The parsed annotation. Methods that change it return a copy.
+
+    Attributes:
+        start_times: When each shutdown in the flapping window acquired the lock, oldest first.
+        attempts: Shutdown attempts without a claim since the machine was last observed off.
+        last_attempt_at: The time of the latest of those attempts.
+        job_name: The Job for the current sequence number.
+        claim_uid: The claim that requested it, or "" if there is none. A sequence number is never reused for another
+            requester.
+        in_progress: Whether that shutdown is still running. Records from older versions count as finished.
+        ended_at: When the Job ended or was found missing. None while in progress.
+        lost_reason: Why the Job's result is unknown, or "" if it is known.
+        never_ran: The requester's last finished Job sent no power command.
+        unreachable: That Job's power driver got no response. Unlike other Jobs that sent nothing, it counts as having
+            tried the machine.
+        last_error: Why the last Job failed, from the power driver or else from the pod's status.
+        counted_job: The Job that the latest of `attempts` was counted for. This proves that it existed.
+        drain_started_at: When the requester's drain began. The timeout counts from here, regardless of restarts and
+            changes to the Node.
+        drain_timeout: The claim's own drain timeout, or None to use the pool's.
+        detach_started_at: When the wait for volumes to detach began.
+    """
+
+    start_times: tuple[datetime, ...] = ()
+    attempts: int = 0
+    last_attempt_at: datetime | None = None
+    job_name: str = ""
+    claim_uid: str = ""
+    in_progress: bool = False
+    ended_at: datetime | None = None
+    lost_reason: str = ""
+    never_ran: bool = False
+    unreachable: bool = False
+    last_error: str = ""
+    counted_job: str = ""
+    drain_started_at: datetime | None = None
+    drain_timeout: timedelta | None = None
+    detach_started_at: datetime | None = None
+
+    @classmethod
+    def read(cls, slot: Node) -> ShutdownRecord:
+        """Return the slot's record. An unparsable record reads as empty until `annotation_repair` fixes it."""
+        return cls.parse(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER, "{}")) or cls()
+
+    @classmethod
+    def parse(cls, text: str) -> ShutdownRecord | None:
+        """Parse the annotation value. Return None if any part of it is invalid."""
+        try:
+            body = annotation_values.parse_json(text)
+            start_times = [annotation_values.read_time(entry) for entry in body.get("releases", [])]
+            attempts = annotation_values.read_count(body.get("attempts", 0))
+            times = {key: annotation_values.read_time(body.get(key)) for key in _TIME_KEYS}
+            timeout = annotation_values.read_duration(body.get("drainLimit"))
+            strings = [body.get(key, "") for key in ("jobName", "asker", "lost", "countedJob", "said")]
+        except (ValueError, TypeError, AttributeError):
+            return None
+        has_invalid_time = any(
+            at is None and body.get(key) is not None for key, at in [*times.items(), ("drainLimit", timeout)]
+        )
+        if (
+            has_invalid_time
+            or attempts is None
+            or None in start_times
+            or not all(isinstance(value, str) for value in strings)
+        ):
+            return None
+        job_name, claim_uid, lost_reason, counted_job, last_error = strings
+        return cls(
+            start_times=tuple(at for at in start_times if at is not None),
+            attempts=attempts,
+            last_attempt_at=times["lastAttemptAt"],
+            job_name=job_name,
+            claim_uid=claim_uid,
+            in_progress=body.get("open") is True,
+            ended_at=times["endedAt"],
+            lost_reason=lost_reason,
+            never_ran=body.get("idle") is True,
+            unreachable=body.get("nobody") is True,
+            last_error=last_error,
+            counted_job=counted_job,
+            drain_started_at=times["drainSince"],
+            drain_timeout=timeout,
+            detach_started_at=times["leftSince"],
+        )
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        body: dict[str, object] = {"releases": [format_time(at) for at in self.start_times]}
+        body |= {"jobName": self.job_name} if self.job_name else {}
+        body |= {"asker": self.claim_uid} if self.claim_uid else {}
+        body |= {"open": True} if self.in_progress else {}
+        body |= {"endedAt": format_time(self.ended_at)} if self.ended_at else {}
+        body |= {"lost": self.lost_reason} if self.lost_reason else {}
+        body |= {"idle": True} if self.never_ran else {}
+        body |= {"nobody": True} if self.unreachable else {}
+        body |= {"said": self.last_error} if self.last_error else {}
+        body |= {"attempts": self.attempts} if self.attempts else {}
+        if self.attempts and self.last_attempt_at:
+            body["lastAttemptAt"] = format_time(self.last_attempt_at)
+        body |= {"countedJob": self.counted_job} if self.counted_job else {}
+        body |= {"drainSince": format_time(self.drain_started_at)} if self.drain_started_at else {}
+        body |= {"drainLimit": format_duration(self.drain_timeout)} if self.drain_timeout is not None else {}
+        body |= {"leftSince": format_time(self.detach_started_at)} if self.detach_started_at else {}
+        return json.dumps(body, separators=(",", ":"))
+
+    def started(self, at: datetime, window: timedelta, job_name: str, claim_uid: str) -> ShutdownRecord:
+        """Start a new shutdown with this Job and requester, and no drain yet.
+
+        Start times older than `window` are dropped.
+        """
+        recent = (*(old for old in self.start_times if at - window < old <= at), at)
+        record = replace(
+            self,
+            start_times=recent,
+            job_name=job_name,
+            claim_uid=claim_uid,
+            in_progress=True,
+            ended_at=None,
+            lost_reason="",
+        )
+        same_requester = self.claim_uid == claim_uid  # The last result is kept until this requester's next Job ends.
+        with_last_result = replace(
+            record,
+            never_ran=self.never_ran and same_requester,
+            unreachable=self.unreachable and same_requester,
+            last_error=self.last_error if same_requester else "",
+        )
+        return replace(with_last_result, drain_started_at=None, drain_timeout=None, detach_started_at=None)
+
+    def with_drain(self, since: datetime | None, timeout: timedelta | None) -> ShutdownRecord:
+        """Set the drain's start and timeout. Without a start, the timeout is cleared too."""
+        return replace(self, drain_started_at=since, drain_timeout=timeout if since is not None else None)
+
+    def with_drain_paused(self, until: datetime) -> ShutdownRecord:
+        """Pause the drain, so that its full timeout counts from `until`."""
+        return replace(self, drain_started_at=until, detach_started_at=None)
+
+    def ended(
+        self,
+        at: datetime,
+        lost_reason: str = "",
+        *,
+        never_ran: bool = False,
+        unreachable: bool = False,
+        last_error: str = "",
+    ) -> ShutdownRecord:
+        """End the shutdown with the Job's result.
+
+        If the machine was unreachable, the shutdown does not count towards the flapping limit, because no power command
+        was delivered.
+        """
+        start_times = self.start_times[:-1] if unreachable else self.start_times
+        record = replace(self, in_progress=False, ended_at=at, lost_reason=lost_reason, start_times=start_times)
+        return replace(record, never_ran=never_ran, unreachable=unreachable, last_error=last_error)
+
+    def aborted(self) -> ShutdownRecord:
+        """End the shutdown without a power command having been sent."""
+        return replace(self, in_progress=False)
+
+    def with_detach_start(self, since: datetime) -> ShutdownRecord:
+        """Set the start of the wait for volumes to detach."""
+        return replace(self, detach_started_at=since)
+
+    def with_attempt(self, at: datetime, attempts: int) -> ShutdownRecord:
+        """Count the current Job as an attempt without a claim."""
+        return replace(self, attempts=attempts, last_attempt_at=at, counted_job=self.job_name)
+
+    def without_attempt(self) -> ShutdownRecord:
+        """Remove the attempt of the current Job, which was deleted while it was suspended."""
+        if not self.counted_job or self.counted_job != self.job_name:
+            return self
+        remaining = max(0, self.attempts - 1)
+        return replace(
+            self, attempts=remaining, last_attempt_at=self.last_attempt_at if remaining else None, counted_job=""
+        )
+
+    def rolled_back(self, job_name: str) -> ShutdownRecord:
+        """Remove the current shutdown after a denial. It counts neither as an attempt nor towards flapping.
+
+        The sequence number stays used.
+        """
+        if self.job_name != job_name:
+            return self
+        record = self.without_attempt()
+        return replace(
+            record,
+            start_times=record.start_times[:-1],
+            job_name="",
+            claim_uid="",
+            counted_job="",
+            drain_started_at=None,
+            drain_timeout=None,
+            detach_started_at=None,
+            in_progress=False,
+        )
+
+    def with_attempts_reset(self) -> ShutdownRecord:
+        """Reset the attempts and the drain after the machine was observed off. The start times stay."""
+        record = replace(self, attempts=0, last_attempt_at=None, counted_job="")
+        return replace(record, drain_started_at=None, drain_timeout=None, detach_started_at=None)
+
+    def flapping_until(self, now: datetime, settings: Settings) -> datetime | None:
+        """Return until when shutdowns are paused because there were too many, or None.
+
+        The window ends at the latest shutdown and not now, so an announced pause is not cut short when an older
+        shutdown ages out. Future timestamps come from a wrong clock and are ignored, because they could cause a pause
+        of years.
+        """
+        past = [at for at in self.start_times if at <= now]
+        if not past:
+            return None
+        window_start = past[-1] - timedelta(seconds=settings.flapping_window)
+        if sum(at > window_start for at in past) < settings.flapping_limit:
+            return None
+        until = past[-1] + timedelta(seconds=settings.flapping_pause)
+        return until if now < until else None
+
+
+def next_attempt_or_retry_at(
+    attempts: int, last_at: datetime | None, now: datetime, settings: Settings
+) -> int | datetime:
+    """Return the next attempt number, or the end of the pause if the attempt limit has been reached."""
+    if attempts < settings.max_attempts:
+        return attempts + 1
+    until = last_at + timedelta(seconds=settings.shutdown_pause) if last_at and last_at <= now else now
+    return until if now < until else 1

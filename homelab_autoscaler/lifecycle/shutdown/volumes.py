@@ -1,0 +1,67 @@
+"""Finds the volumes that are attached to a Node that is being shut down.
+
+A clean detach needs a running kubelet, so the shutdown waits for it before the power-off. A volume that is still
+attached afterwards is unavailable to other pods until Kubernetes force-detaches it, six minutes after the kubelet
+stopped. The Node is kept that long, because the VolumeAttachments refer to it.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import structlog
+
+from homelab_api.core import PersistentVolumeClaim, Pod, VolumeAttachment
+from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.runtime import Client
+
+log = structlog.get_logger(__name__)
+
+
+class VolumeReader:
+    """Reads volume attachments from the API server on demand, without a cache."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    def attached(self, node: CoreNode) -> list[str]:
+        """Return the names of the volumes attached to the Node.
+
+        VolumeAttachments have no field selector for the Node, so all of them are listed. If the list is denied, the
+        result is empty and the denial is reported like any other.
+        """
+        try:
+            attachments = self._client.list(VolumeAttachment).items
+        except ApiError as error:
+            if not error.refused:
+                raise
+            log.warning("cannot list VolumeAttachments", node=node.name, because=error.message)
+            return []
+        return sorted(attachment.volume for attachment in attachments if attachment.spec.node_name == node.name)
+
+    def awaiting_detach(self, node: CoreNode) -> list[str]:
+        """Return the attached volumes that should detach, leaving out those of pods that stay on the Node."""
+        attached = self.attached(node)
+        if not attached:
+            return []
+        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node.name}").items
+        staying_pods = [pod for pod in pods if not (pod.deleting and needs_eviction(pod))]
+        in_use = set(self._volumes_of(pod for pod in staying_pods if pod.status.phase not in {"Succeeded", "Failed"}))
+        return [volume for volume in attached if volume not in in_use]
+
+    def _volumes_of(self, pods: Iterable[Pod]) -> Iterable[str]:
+        for pod in pods:
+            for name in pod.pvc_names:
+                try:
+                    yield self._client.get(PersistentVolumeClaim, name, pod.namespace).spec.volume_name
+                except NotFoundError:
+                    continue
+                except ApiError as error:
+                    if not error.refused:
+                        raise

@@ -1,0 +1,483 @@
+"""An immutable view of one slot and its related objects, taken once per reconcile.
+
+The input of the decision table is derived from it. `snapshot_readers` builds snapshots from the informer caches or
+directly from the API server.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
+from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.phase import (
+    ClaimInput,
+    Input,
+    find_owning_claim,
+    has_duplicate_claims,
+    observed_power,
+    superseded_claims,
+    unusable_reason,
+)
+from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze, timer_start_after_freeze
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.reclaim_request import (
+    is_created_in_return_grace,
+    is_reclaimable,
+    last_handled_request,
+    pending_reclaim_request,
+    return_grace_end,
+)
+
+if TYPE_CHECKING:
+    from homelab_api.core import CoreNode, Job
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
+
+
+@dataclass(frozen=True)
+class SlotSnapshot:
+    """A slot and every object that affects its power decisions, at one point in time.
+
+    Attributes:
+        slot: The slot.
+        group: The slot's pool. None if the slot names no Group or the Group does not exist.
+        claims: All claims for the slot, including terminal ones.
+        reclaim: The slot's NodeReclaim, if there is one.
+        node: The Kubernetes Node that the machine's kubelet registered.
+        jobs: The slot's lifecycle Jobs.
+        heartbeat: The kubelet's heartbeat. UNKNOWN when no decision depends on it.
+        now: When the snapshot was taken.
+        off_settle: Seconds for which a machine may still appear to be on after its shutdown Job ended.
+        identity: Whether the Node belongs to this slot's physical machine.
+        schedules: The ScheduledMachines that refer to the slot. Uncached snapshots load them only when needed.
+        dry_run: Whether the operator runs in dry-run mode.
+    """
+
+    slot: Node
+    group: Group | None
+    claims: tuple[NodeClaim, ...]
+    reclaim: NodeReclaim | None
+    node: CoreNode | None
+    jobs: tuple[Job, ...]
+    heartbeat: Heartbeat
+    now: datetime
+    off_settle: float
+    identity: IdentityCheck = field(default_factory=IdentityCheck)
+    schedules: tuple[ScheduledMachine, ...] = ()
+    dry_run: bool = False
+
+    @cached_property
+    def owning_claim(self) -> NodeClaim | None:
+        """The active claim, or else a terminal claim that may have left the machine on.
+
+        A terminal claim without the finalizer is no longer responsible for the machine.
+        """
+        return responsible_claim(find_owning_claim(self.claims))
+
+    @cached_property
+    def has_machine_owner(self) -> bool:
+        """Whether a person uses this machine and is allowed to reclaim it."""
+        return is_reclaimable(self.slot, self.schedules)
+
+    @cached_property
+    def reclaim_request(self) -> ReclaimRequest | None:
+        """The reclaim request on the Node that has not been handled yet, or None."""
+        return pending_reclaim_request(self.node, self.slot, self.schedules)
+
+    @property
+    def is_reclaimed(self) -> bool:
+        """Whether the slot has a NodeReclaim or its Node has an unhandled reclaim request.
+
+        A request therefore takes effect as soon as it is written, before any controller has processed it.
+        """
+        return self.reclaim is not None or self.reclaim_request is not None
+
+    @property
+    def powered_on_by_owner(self) -> bool:
+        """Whether the machine's owner, and not the operator, powered the machine on.
+
+        This requires that there is no owning claim and no pending shutdown, and that the machine came up after the last
+        shutdown and the last return grace period, if there were any. The grace period is ignored if a schedule window
+        took the machine over, because the owner did not return it.
+
+        The Node does not have to be Ready. If it is NotReady with a live kubelet, its creation time is used as the time
+        the machine came up.
+        """
+        ready = self.node.condition("Ready") if self.node else None
+        if (
+            not self.has_machine_owner
+            or self.owning_claim is not None
+            or self.has_pending_shutdown
+            or self.node is None
+            or ready is None
+        ):
+            return False
+        is_ready = self.power is PowerState.ON
+        if not is_ready and self.heartbeat is not Heartbeat.ALIVE:
+            return False
+        last_reclaim = last_handled_request(self.slot)
+        grace_end = None if last_reclaim is not None and last_reclaim.taken_by_schedule else return_grace_end(self.slot)
+        cutoffs = [at for at in (self.shutdown_ended_at(), grace_end) if at is not None]
+        up_since = ready.last_transition_time if is_ready else self.node.metadata.creation_timestamp
+        return not cutoffs or (up_since is not None and up_since > max(cutoffs))
+
+    def was_ejected(self, reclaim: NodeReclaim) -> bool:
+        """Return whether the slot records that the Node was emptied for this reclaim."""
+        last_reclaim = last_handled_request(self.slot)
+        return last_reclaim is not None and last_reclaim.reclaim_uid == reclaim.uid
+
+    def is_reclaim_complete(self, reclaim: NodeReclaim) -> bool:
+        """Return whether this reclaim was carried out and the owner has made no new request since."""
+        return self.was_ejected(reclaim) and self.reclaim_request is None
+
+    @property
+    def is_returning(self) -> bool:
+        """Whether the owner is returning the machine. It still counts as reclaimed, but new claims are allowed."""
+        return self.reclaim is not None and self.reclaim.deleting and self.is_reclaim_complete(self.reclaim)
+
+    @cached_property
+    def extra_claims(self) -> list[NodeClaim]:
+        """Active claims other than the owning claim."""
+        return superseded_claims(self.claims)
+
+    @property
+    def unsupported_spec(self) -> str:
+        """What this version cannot parse in the slot, its active claims or its schedules, or ""."""
+        active_schedules = (obj for obj in self.schedules if obj.spec.schedule.enabled and not obj.spec.kill_switch)
+        requesters: list[NodeClaim | ScheduledMachine] = [
+            *(obj for obj in self.claims if obj.active),
+            *active_schedules,
+        ]
+        unsupported = (obj for obj in requesters if obj.spec.unsupported_reason and not obj.deleting)
+        return self.slot.spec.unsupported_reason or next(
+            (f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}" for obj in unsupported), ""
+        )
+
+    @property
+    def namespace_conflict(self) -> str:
+        """A message if the Node belongs to a slot in another namespace, otherwise ""."""
+        namespace = foreign_namespace(self.node, self.slot)
+        return namespace and f'"{self.node_name}" belongs to a slot in namespace "{namespace}"'
+
+    @cached_property
+    def freeze(self) -> ActiveFreeze | None:
+        """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
+        return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
+
+    def timeout_start(self, since: datetime) -> datetime:
+        """Return the effective start of a timeout of the owning claim that began at `since`.
+
+        A timeout cannot expire during a freeze and restarts when the freeze ends.
+        """
+        if self.freeze is not None:
+            return max(since, self.now)
+        return timer_start_after_freeze(since, self.owning_claim, self.group, self.now)
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The slot's (namespace, name)."""
+        return self.slot.namespace, self.slot.name
+
+    @property
+    def node_name(self) -> str:
+        """The Node name that operations use: the one recorded on the owning claim, or else the slot's."""
+        return recorded_node_name(self.owning_claim, self.slot)
+
+    @property
+    def power(self) -> PowerState:
+        """The observed power state. ON means that the Node is Ready."""
+        return observed_power(self.node)
+
+    @cached_property
+    def unusable_reason(self) -> str | None:
+        """Why the Node cannot accept pods, or None if it can."""
+        taints = self.group.spec.node_readiness_taints if self.group else ()
+        return self.identity.wrong_machine or unusable_reason(self.node, taints)
+
+    def unfinished_jobs(self, *job_types: str) -> list[Job]:
+        """Return the unfinished lifecycle Jobs of the given types, or of all types if none is given."""
+        return [job for job in self.jobs if not job.finished and (not job_types or job_type(job) in job_types)]
+
+    @cached_property
+    def is_kubelet_stopped(self) -> bool:
+        """Whether the kubelet is known to have stopped.
+
+        A missing Node or Lease counts as stopped only if no shutdown is pending.
+        """
+        if self.heartbeat is not Heartbeat.NOT_FOUND:
+            return self.heartbeat is Heartbeat.STOPPED
+        return not self.has_pending_shutdown
+
+    @cached_property
+    def slot_pending_shutdown(self) -> PendingShutdown | None:
+        """The pending shutdown that only the slot records, because its claim is gone or lost its finalizer."""
+        return find_orphaned_shutdown(self.slot, self.claims, self.jobs)
+
+    @cached_property
+    def has_pending_shutdown(self) -> bool:
+        """Whether the owning claim or the slot still requires a shutdown of the machine."""
+        return self.slot_pending_shutdown is not None or (
+            self.owning_claim is not None and self.claim_needs_shutdown(self.owning_claim)
+        )
+
+    @cached_property
+    def shutdown_record(self) -> ShutdownRecord:
+        """The slot's shutdown record."""
+        return ShutdownRecord.read(self.slot)
+
+    @cached_property
+    def missing_shutdown_job(self) -> str:
+        """The name of a shutdown Job that was created but disappeared before its result was seen, or "".
+
+        The Job may have been unsuspended before it was deleted, so it may have sent its power command.
+        """
+        record = self.shutdown_record
+        if not record.in_progress or not record.job_name or any(job.name == record.job_name for job in self.jobs):
+            return ""
+        counted = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
+        orphaned = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
+        return record.job_name if record.counted_job == record.job_name or counted or orphaned else ""
+
+    @cached_property
+    def is_kubelet_running(self) -> bool:
+        """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
+
+        Only a running kubelet writes Ready=False. If the Lease was not read, the Node's status is used. That is at most
+        about 40 seconds old, because the node lifecycle controller then sets Ready=Unknown.
+        """
+        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
+            return True
+        ready = self.node.condition("Ready") if self.node else None
+        return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
+
+    @property
+    def never_used(self) -> bool:
+        """Whether the slot has no record of ever being claimed."""
+        status = self.slot.status
+        used = (
+            status.last_claim is not None
+            or status.activations_total
+            or self.claims
+            or self.slot_pending_shutdown is not None
+        )
+        return not used
+
+    @property
+    def heartbeat_lost(self) -> bool | None:
+        """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
+
+        None means that it is not known yet, for example after a single read of the Lease.
+        """
+        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
+            return False
+        return True if self.node is None or self.heartbeat is Heartbeat.STOPPED else None
+
+    @property
+    def needs_drain(self) -> bool:
+        """Whether a drain must precede the power-off: the Node exists and its heartbeat has not stopped.
+
+        This includes NotReady Nodes, because their pods may still be running.
+        """
+        return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
+
+    def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
+        """Return whether the claim has a pending shutdown.
+
+        A machine without a heartbeat may be off, hung or partitioned, and these cases look the same. No shutdown is
+        needed if the machine stopped by itself. If the claim is being deleted, one shutdown is attempted first, which
+        is harmless for a machine that is already off.
+        """
+        stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
+        stopped_counts_as_off = stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
+        return needs_shutdown(
+            claim, self.jobs, heartbeat_lost=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
+        )
+
+    def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
+        """Return whether a shutdown attempt for the claim has finished, successfully or not.
+
+        A Job that was counted but does not exist may just not be visible yet. After `off_settle` it is treated as
+        deleted.
+        """
+        record = self.shutdown_record
+        if record.never_ran and not record.unreachable and record.claim_uid in {claim.uid, ""}:
+            return False  # The latest Job never ran, so no power command was sent.
+        if any(job_type(job) == names.JOB_TYPE_SHUTDOWN and is_requested_by(job, claim.uid) for job in self.jobs):
+            return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
+        if record.in_progress and record.lost_reason and record.claim_uid == claim.uid and record.start_times:
+            # No Job can be created in a terminating namespace.
+            return self.now >= record.start_times[-1] + timedelta(seconds=self.off_settle)
+        last_attempt_at = claim.status.last_shutdown_attempt_at
+        return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.off_settle)
+
+    def never_booted_and_unreachable(self, claim: NodeClaim) -> bool:
+        """Return whether the claim's machine never booted and its shutdown Job could not reach it.
+
+        Another shutdown attempt would fail in the same way.
+        """
+        record = self.shutdown_record
+        if (
+            record.in_progress
+            or not record.unreachable
+            or record.claim_uid != claim.uid
+            or claim.status.ready_at is not None
+        ):
+            return False
+        if self.power is PowerState.ON or self.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
+            return False
+        ready = self.node.condition("Ready") if self.node else None
+        ready_changed_at, power_requested_at = (
+            ready.last_transition_time if ready else None,
+            claim.status.power_requested_at,
+        )
+        return ready is None or (
+            ready_changed_at is not None and power_requested_at is not None and ready_changed_at <= power_requested_at
+        )
+
+    def shutdown_ended_at(self) -> datetime | None:
+        """Return when the latest shutdown Job ended or was found missing, or None. The Job may be gone."""
+        ends = [job_ended_at(job) for job in self.jobs if job.finished and job_type(job) == names.JOB_TYPE_SHUTDOWN]
+        ends += [end for end in (self.shutdown_record.ended_at, self._shutdown_succeeded_at) if end and end <= self.now]
+        return max((end for end in ends if end), default=None)
+
+    @property
+    def _shutdown_succeeded_at(self) -> datetime | None:
+        """When a successful Job cleared the pending shutdown, according to the slot's annotation."""
+        record = PendingShutdown.read(self.slot)
+        return record.completed_at if record else None
+
+    @property
+    def is_proven_off(self) -> bool:
+        """Whether a shutdown Job succeeded after the Node was created and after the last power-on.
+
+        A stopped heartbeat alone is not proof. The last power-on matters because a machine that sleeps keeps the same
+        Node across boots.
+        """
+        shutdown_times = [
+            end
+            for job in self.jobs
+            if job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded and (end := job_ended_at(job)) is not None
+        ]
+        shutdown_times += [end for end in (self._shutdown_succeeded_at,) if end and end <= self.now]
+        node_created_at = self.node.metadata.creation_timestamp if self.node else None
+        power_on_times = [claim.status.power_requested_at for claim in self.claims if claim.status.power_requested_at]
+        return bool(shutdown_times) and all(
+            max(shutdown_times) >= since for since in (node_created_at, *power_on_times) if since is not None
+        )
+
+    @property
+    def return_grace_until(self) -> datetime | None:
+        """The end of the grace period in which a returned machine stays on without a claim, or None.
+
+        This keeps the machine from powering off while its owner is still sitting at it. It also applies if a claim
+        failed before the reclaim and its shutdown is still pending. See docs/design/reclaim.md.
+        """
+        until = return_grace_end(self.slot)
+        unclaimed = (
+            self.owning_claim is None
+            or self.owning_claim.phase.terminal
+            or _is_deleted_automatically(self.owning_claim)
+        )
+        return until if unclaimed and until is not None and self.now < until else None
+
+    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
+        """Return whether the claim was created before the return grace period ended."""
+        return is_created_in_return_grace(claim, self.slot)
+
+    def settle_until(self) -> datetime | None:
+        """Return how long to wait for the machine to go off after a shutdown Job, or None if not waiting.
+
+        The wait applies to everything that makes the decision table request a shutdown: a Ready Node, a live kubelet or
+        a pending shutdown. Otherwise a successful shutdown would be repeated until the heartbeat is known to have
+        stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on command.
+        """
+        ended = self.shutdown_ended_at()
+        claim = self.owning_claim
+        not_requested = claim is None or not claim.wants_machine
+        shutdown_pending = not_requested and self.has_pending_shutdown
+        if ended is None or not (self.is_kubelet_running or shutdown_pending):
+            return None
+        until = ended + timedelta(seconds=self.off_settle)
+        return until if self.now < until else None
+
+    def decision_input(self, *, unsuspending: str = "") -> Input:
+        """Build the input of the decision table.
+
+        Without an owning claim, Ready=False alone does not trigger a shutdown. The machine may be booting, or may have
+        lost power after reporting it. The kubelet's Lease decides in that case.
+
+        Args:
+            unsuspending: UID of the suspended Job that is being checked. It is left out of the unfinished Jobs, and its
+                booting claim is treated as pending because no power command has been sent. The same applies to a
+                booting claim whose Job was rolled back.
+        """
+        claim = self.owning_claim
+        claim_input = ClaimInput.from_claim(claim) if claim else None
+        if (
+            claim
+            and claim_input
+            and claim_input.phase is ClaimPhase.BOOTING
+            and (unsuspending or awaits_startup_retry(claim))
+        ):
+            claim_input = replace(claim_input, phase=ClaimPhase.PENDING)
+        unfinished = [job for job in self.unfinished_jobs() if job.uid != unsuspending]
+        shutdown_job_unfinished = any(job_type(job) == names.JOB_TYPE_SHUTDOWN for job in unfinished)
+        off = self.power is PowerState.OFF
+        return Input(
+            reclaimed=self.is_reclaimed,
+            claim=claim_input,
+            power=self.power,
+            usable=self.unusable_reason is None,
+            off_confirmed=off and self.is_kubelet_stopped,
+            shutdown_pending=self.has_pending_shutdown,
+            kubelet_alive=off
+            and (self.heartbeat is Heartbeat.ALIVE or (claim is not None and self.is_kubelet_running)),
+            shutdown_in_flight=shutdown_job_unfinished
+            or bool(self.missing_shutdown_job)
+            or self.settle_until() is not None,
+            has_duplicate_claims=has_duplicate_claims(self.claims),
+            other_job_unfinished=any(job_type(job) != names.JOB_TYPE_SHUTDOWN for job in unfinished),
+        )
+
+
+def _is_deleted_automatically(claim: NodeClaim) -> bool:
+    """Return whether a schedule or the autoscaler, and not a person, is deleting the claim."""
+    return claim.deleting and end_reason(claim) is not Reason.DELETED_BY_HAND
+
+
+def responsible_claim(claim: NodeClaim | None) -> NodeClaim | None:
+    """Return the claim if it is responsible for the machine (active or committed), otherwise None.
+
+    A claim that a reclaim ended is never responsible. The returned machine is then handled as an unclaimed machine,
+    which gets a grace period. With a terminal claim it would be powered off immediately, in front of its owner.
+    """
+    if claim is None or claim.active:
+        return claim
+    return claim if claim.committed and claim.status.reason is not Reason.EMERGENCY_RECLAIM else None
+
+
+def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
+    """Return the Node name recorded on the claim, or else the slot's.
+
+    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes.
+    """
+    return (claim.status.node_name if claim else "") or slot.spec.kubernetes_node_name
+
+
+def job_ended_at(job: Job) -> datetime | None:
+    """Return a Job's completion time or the time of its final condition, or None if it has neither."""
+    if job.status.completion_time:
+        return job.status.completion_time
+    final = job.condition("Complete") or job.condition("Failed")
+    return final.last_transition_time if final else None

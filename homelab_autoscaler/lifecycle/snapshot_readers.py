@@ -1,0 +1,221 @@
+"""Readers that build a `SlotSnapshot`, and the cache indexes they use.
+
+Reconciles read from the informer caches. The check before a power command reads from the API server. Both return the
+same type, so both run the same decision logic.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name, responsible_claim
+from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.runtime import KindNotServedError, NotFoundError
+from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+    from homelab_autoscaler.runtime import Cache, Client, Clock
+
+T = TypeVar("T", bound=KubeObject)
+
+INDEX_SLOT: Final = "slot"
+"""Index of claims and Jobs by `<namespace>/<slot>`."""
+INDEX_NODE_NAME: Final = "kubernetes-node-name"
+"""Index of slots by Kubernetes Node name."""
+INDEX_MACHINE_NODE: Final = "machine-node"
+"""Index of Cluster API ScheduledMachines by their last known Node name, which may be out of date."""
+INDEX_SCHEDULED_SLOT: Final = "scheduled-slot"
+"""Index of ScheduledMachines by `<namespace>/<slot>`."""
+INDEX_GROUP: Final = "group"
+"""Index of slots by `<namespace>/<group>`."""
+
+
+def slot_of_claim(claim: NodeClaim) -> Iterable[str]:
+    """Return a claim's `INDEX_SLOT` key. It comes from `spec.slotRef` only, never from labels."""
+    return (f"{claim.namespace}/{claim.slot_name}",)
+
+
+def slot_of_job(job: Job) -> Iterable[str]:
+    """Return a lifecycle Job's `INDEX_SLOT` key. Other Jobs have none."""
+    slot = job_slot_name(job)
+    return (f"{job.namespace}/{slot}",) if slot else ()
+
+
+def slot_of_scheduled_machine(machine: ScheduledMachine) -> Iterable[str]:
+    """Return a ScheduledMachine's `INDEX_SCHEDULED_SLOT` key. Cluster API machines have none."""
+    return (f"{machine.namespace}/{machine.spec.slot_ref.name}",) if machine.spec.slot_ref else ()
+
+
+def node_of_scheduled_machine(machine: ScheduledMachine) -> Iterable[str]:
+    """Return a Cluster API ScheduledMachine's `INDEX_MACHINE_NODE` key, if its Node is known."""
+    node_ref = machine.status.node_ref
+    return (node_ref.name,) if machine.spec.slot_ref is None and node_ref is not None else ()
+
+
+def node_name_of_slot(slot: Node) -> Iterable[str]:
+    """Return a slot's `INDEX_NODE_NAME` key."""
+    return (slot.spec.kubernetes_node_name,)
+
+
+def group_of_slot(slot: Node) -> Iterable[str]:
+    """Return a slot's `INDEX_GROUP` key."""
+    return (f"{slot.namespace}/{slot.group}",) if slot.group else ()
+
+
+class SnapshotReader(Protocol):
+    """A source of slot snapshots."""
+
+    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
+        """Return a snapshot of the slot, or None if the slot does not exist."""
+
+
+def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: CoreNode | None) -> Heartbeat:
+    """Return the kubelet's heartbeat if a decision depends on it, otherwise UNKNOWN.
+
+    It is not needed while the Node is Ready or a claim is pending or booting. An unclaimed machine that is off causes
+    no API requests.
+    """
+    if observed_power(node) is PowerState.ON:
+        return Heartbeat.UNKNOWN
+    if claim is not None and claim.wants_machine and claim.phase is not ClaimPhase.READY:
+        return Heartbeat.UNKNOWN
+    return heartbeats.read(node, verify_lease=claim is not None)
+
+
+class CachedSnapshotReader:
+    """Builds snapshots from the informer caches, which may lag behind the API server."""
+
+    def __init__(
+        self,
+        cache: Cache,
+        heartbeats: HeartbeatTracker,
+        clock: Clock,
+        off_settle: float,
+        identifier: MachineIdentifier,
+        *,
+        dry_run: bool = False,
+    ) -> None:
+        self._dry_run = dry_run
+        self._identifier = identifier
+        self._slots = cache.lister(Node)
+        self._groups = cache.lister(Group)
+        self._claims = cache.lister(NodeClaim)
+        self._reclaims = cache.lister(NodeReclaim)
+        self._nodes = cache.lister(CoreNode)
+        self._jobs = cache.lister(Job)
+        self._schedules = cache.lister(ScheduledMachine)
+        self._heartbeats = heartbeats
+        self._clock = clock
+        self._off_settle = off_settle
+
+    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
+        """Return a snapshot of the slot, or None if the slot does not exist."""
+        slot = self._slots.get(name, namespace)
+        if slot is None:
+            return None
+        claims = tuple(self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
+        claim = responsible_claim(find_owning_claim(claims))
+        node = self._nodes.get(recorded_node_name(claim, slot))
+        return SlotSnapshot(
+            slot=slot,
+            group=self._groups.get(slot.group, namespace) if slot.group else None,
+            claims=claims,
+            reclaim=self._reclaims.get(name, namespace),
+            node=node,
+            jobs=tuple(self._jobs.by_index(INDEX_SLOT, f"{namespace}/{name}")),
+            heartbeat=read_heartbeat(self._heartbeats, claim, node),
+            now=self._clock.now(),
+            off_settle=self._off_settle,
+            identity=self._identifier.check(slot, node),
+            schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
+            dry_run=self._dry_run,
+        )
+
+    def orphaned_reclaim(self, namespace: str, name: str) -> NodeReclaim | None:
+        """Return the NodeReclaim with this name if its slot no longer exists, otherwise None."""
+        return self._reclaims.get(name, namespace) if self._slots.get(name, namespace) is None else None
+
+
+class UncachedSnapshotReader:
+    """Builds snapshots with several direct API requests, for the check before a power command.
+
+    Args:
+        client: The API client.
+        heartbeats: The shared heartbeat tracker.
+        clock: The operator's clock.
+        off_settle: See `SlotSnapshot`.
+        identifier: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
+        dry_run: See `SlotSnapshot`.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        heartbeats: HeartbeatTracker,
+        clock: Clock,
+        off_settle: float,
+        identifier: MachineIdentifier,
+        *,
+        dry_run: bool = False,
+    ) -> None:
+        self._dry_run = dry_run
+        self._client = client
+        self._identifier = identifier
+        self._heartbeats = heartbeats
+        self._clock = clock
+        self._off_settle = off_settle
+
+    def read(self, namespace: str, name: str) -> SlotSnapshot | None:
+        """Return a snapshot of the slot, or None if the slot does not exist.
+
+        The NodeReclaim is read after the slot, claims, Node and Jobs, so a reclaim created during those reads is seen.
+        """
+        slot = self._get_or_none(Node, name, namespace)
+        if slot is None:
+            return None
+        claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
+        claim = responsible_claim(find_owning_claim(claims))
+        node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), None)
+        jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
+        needs_schedules = read_reclaim_request(node) is not None and not slot.spec.kill_if_commands
+        return SlotSnapshot(
+            slot=slot,
+            group=self._get_or_none(Group, slot.group, namespace) if slot.group else None,
+            claims=claims,
+            node=node,
+            jobs=tuple(jobs),
+            heartbeat=read_heartbeat(self._heartbeats, claim, node),
+            reclaim=self._get_or_none(NodeReclaim, name, namespace),
+            now=self._clock.now(),
+            off_settle=self._off_settle,
+            identity=self._identifier.check(slot, node),
+            schedules=tuple(self._list_schedules(slot)) if needs_schedules else (),
+            dry_run=self._dry_run,
+        )
+
+    def _list_schedules(self, slot: Node) -> list[ScheduledMachine]:
+        """List the slot's ScheduledMachines. Needed only if they decide whether a reclaim request is valid."""
+        try:
+            schedules = self._client.list(ScheduledMachine, slot.namespace).items
+        except KindNotServedError:
+            return []
+        return [
+            machine for machine in schedules if f"{slot.namespace}/{slot.name}" in slot_of_scheduled_machine(machine)
+        ]
+
+    def _get_or_none(self, kind: type[T], name: str, namespace: str | None) -> T | None:
+        try:
+            return self._client.get(kind, name, namespace)
+        except NotFoundError:
+            return None

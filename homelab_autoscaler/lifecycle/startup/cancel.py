@@ -1,0 +1,155 @@
+"""Cancels startups that are no longer needed, before any other operation runs on the slot.
+
+A cancelled startup must be followed by a shutdown, unless it is certain that no power command was sent. That is the
+case if no container of the Job ever ran or the Job was never created. This evidence is kept in memory. After a restart,
+the command is assumed to have been sent.
+
+The Job of a superseded claim keeps running if the new claim can take it over, unless its container fails to start. See
+docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING
+
+import structlog
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle import pending_shutdown
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
+from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+log = structlog.get_logger(__name__)
+
+
+class StartupCanceller:
+    """Deletes the startup Jobs of claims that no longer want their machine."""
+
+    def __init__(
+        self, jobs: JobClient, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
+    ) -> None:
+        self._jobs = jobs
+        self._locks = locks
+        self._pods = pods
+        self._unlaunched = unlaunched
+        self._deleted_jobs: dict[tuple[str, str], tuple[Job, datetime]] = {}
+        self._lock = threading.Lock()
+
+    def step(self, snapshot: SlotSnapshot) -> bool:
+        """Cancel the slot's obsolete startups. Return True if the slot must wait for another reconcile.
+
+        Raises:
+            ConflictError: The slot changed since it was read.
+        """
+        claim = snapshot.owning_claim
+        active_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
+        job_to_keep = self._job_to_keep(snapshot)
+        obsolete_jobs = [
+            job
+            for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
+            if job is not job_to_keep and not is_requested_by(job, active_claim_uid)
+        ]
+        for job in obsolete_jobs:
+            log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
+            self._pods.observe(job)
+            self._jobs.delete(job)
+            with self._lock:
+                self._deleted_jobs[snapshot.key] = (job, snapshot.now)
+        if obsolete_jobs:
+            # Inspect the pods again after deleting them, to catch a container that started just before.
+            self._jobs.stop_orphaned_pods(snapshot.slot)
+            for job in obsolete_jobs:
+                self._pods.observe(job)
+            return True
+        return self._resolve_deleted_job(snapshot) or self._resolve_unlaunched(snapshot, active_claim_uid)
+
+    def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
+        """Return when to check whether the superseded claim's Job has started a container, or None."""
+        job = takeover.running_predecessor_job(snapshot)
+        check_at = job_timeout_start(job, snapshot.now) + self._pods.pod_timeout if job is not None else snapshot.now
+        return check_at if snapshot.now < check_at else None
+
+    def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
+        job = takeover.running_predecessor_job(snapshot)
+        return job if job is not None and self._pods.has_started_or_may_start(job, snapshot.now) else None
+
+    def _resolve_deleted_job(self, snapshot: SlotSnapshot) -> bool:
+        """Cancel the pending shutdown if the deleted Job never ran. Return True if the slot must wait."""
+        with self._lock:
+            deleted = self._deleted_jobs.get(snapshot.key)
+        if deleted is None:
+            return False
+        job, deleted_at = deleted
+        run_status = self._pods.run_status(job, deleted_at, snapshot.now)
+        if run_status is RunStatus.UNDETERMINED:
+            return True
+        with self._lock:
+            self._deleted_jobs.pop(snapshot.key, None)
+        job_id = identify_job(job)
+        annotations = (
+            pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
+            if run_status is RunStatus.NEVER_RAN and job_id
+            else {}
+        )
+        if annotations:
+            log.info("cancelled startup Job never ran, no shutdown needed", slot=snapshot.slot.name, job=job.name)
+            self._locks.release_and_annotate(snapshot.slot, annotations)
+        return bool(annotations)
+
+    def _resolve_unlaunched(self, snapshot: SlotSnapshot, active_claim_uid: str) -> bool:
+        """Cancel the pending shutdown of an obsolete startup whose Job was never created. Return True if so."""
+        claim_uid = self._unlaunched.claim_uid(snapshot.key)
+        if (
+            not claim_uid
+            or claim_uid == active_claim_uid
+            or any(is_requested_by(job, claim_uid) for job in snapshot.jobs)
+        ):
+            return False
+        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid)
+        if annotations:
+            log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
+            self._locks.release_and_annotate(snapshot.slot, annotations)
+            self._unlaunched.discard(snapshot.key)
+        return bool(annotations)
+
+
+_SlotKey = tuple[str, str]
+
+
+class UnlaunchedStartups:
+    """Tracks startups that recorded a pending shutdown but have not created their Job. Thread-safe.
+
+    The pending shutdown is written before the claim's finalizer and the Job. If either of those is denied, the machine
+    was never powered on and must not get a shutdown command. Only startups that this process began are tracked.
+    """
+
+    def __init__(self) -> None:
+        self._claim_uids: dict[_SlotKey, str] = {}
+        self._lock = threading.Lock()
+
+    def add(self, slot_key: _SlotKey, claim_uid: str) -> None:
+        """Record that this process is writing the claim's pending shutdown and that no Job exists yet."""
+        with self._lock:
+            self._claim_uids[slot_key] = claim_uid
+
+    def discard(self, slot_key: _SlotKey) -> None:
+        """Drop the entry. The Job may exist, so it is now the source of truth."""
+        with self._lock:
+            self._claim_uids.pop(slot_key, None)
+
+    def claim_uid(self, slot_key: _SlotKey) -> str:
+        """Return the UID of the claim that certainly sent no power command, or ""."""
+        with self._lock:
+            return self._claim_uids.get(slot_key, "")

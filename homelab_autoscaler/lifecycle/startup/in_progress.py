@@ -1,0 +1,199 @@
+"""Counts the startups in progress on each circuit and finds the latest power-on in each pool.
+
+A booting machine draws more power than an idle one, and many booting at once can trip a breaker. Two settings prevent
+that. A slot's `spec.circuit` limits concurrent boots on a circuit, across pools. A Group's `spec.bootSpacing` sets the
+minimum time between power-ons.
+
+The counts come from claims and Jobs, so they survive a restart. A machine counts as booting from the creation of its
+suspended Job until its claim is ready or terminal. If the claim is deleted, it counts until the Job ends. A stuck
+startup stops counting after the stuck threshold, so it cannot block others forever.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry, stuck_timeout
+from homelab_autoscaler.lifecycle import conditions
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
+from homelab_autoscaler.slot.job_identity import identify_job
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.settings import Settings
+
+
+class NamespacedName(NamedTuple):
+    """Identifies a slot or a pool."""
+
+    namespace: str
+    name: str
+
+
+class StartupSource(Protocol):
+    """Provides slots, claims and Jobs, from the caches or from the API server."""
+
+    def slots_on_circuit(self, name: str) -> Sequence[Node]:
+        """Return the slots on the circuit."""
+
+    def slots_in_pool(self, pool: NamespacedName) -> Sequence[Node]:
+        """Return the slots in the pool."""
+
+    def claims_of(self, slot: Node) -> Iterable[NodeClaim]:
+        """Return all claims for the slot."""
+
+    def jobs_of(self, slot: Node) -> Iterable[Job]:
+        """Return the slot's startup Jobs. Jobs of other types may be included."""
+
+
+@dataclass(frozen=True, slots=True)
+class StartupRequest:
+    """A startup that is about to begin.
+
+    Attributes:
+        slot: The slot to start.
+        claim_uid: The UID of the requesting claim.
+        created_at: When the claim was created. The oldest claim goes first.
+        circuit: The slot's electrical circuit, or "".
+        pool: The slot's pool.
+        spacing: The minimum time between two power-ons in the pool, or None.
+    """
+
+    slot: NamespacedName
+    claim_uid: str
+    created_at: datetime
+    circuit: str
+    pool: NamespacedName
+    spacing: timedelta | None
+
+    @property
+    def is_throttled(self) -> bool:
+        """Whether a circuit limit or boot spacing applies."""
+        return bool(self.circuit or self.spacing)
+
+
+@dataclass(frozen=True, slots=True)
+class ThrottleWait:
+    """The reason that a startup has to wait.
+
+    Attributes:
+        condition: The slot condition that explains it.
+        until: When the wait ends, or None if it ends when another startup finishes.
+    """
+
+    condition: Condition
+    until: datetime | None
+
+
+class StartupsInProgress:
+    """The startups in progress at one point in time. Circuits and pools are evaluated on demand."""
+
+    def __init__(self, source: StartupSource, now: datetime, settings: Settings) -> None:
+        self._source = source
+        self._now = now
+        self._settings = settings
+        self._booting_by_circuit: dict[str, set[NamespacedName]] = {}
+        self._requests_by_pool: dict[NamespacedName, dict[str, datetime]] = {}
+
+    def check(self, request: StartupRequest) -> ThrottleWait | None:
+        """Return why the startup must wait, or None if it may begin now."""
+        if request.circuit:
+            limit = min(circuit_limits(self._source.slots_on_circuit(request.circuit)), default=None)
+            if limit is not None and len(self._booting_slots(request.circuit) - {request.slot}) >= limit:
+                return ThrottleWait(conditions.circuit_busy(request.circuit, limit), None)
+        if request.spacing:
+            other_requests = [
+                at
+                for claim_uid, at in self._pool_power_requests(request.pool).items()
+                if claim_uid != request.claim_uid
+            ]
+            until = max(other_requests) + request.spacing if other_requests else self._now
+            if self._now < until:
+                return ThrottleWait(conditions.boot_spacing(request.pool.name, request.spacing), until)
+        return None
+
+    def add(self, request: StartupRequest) -> None:
+        """Count this startup in later checks."""
+        if request.circuit:
+            self._booting_slots(request.circuit).add(request.slot)
+        self._pool_power_requests(request.pool)[request.claim_uid] = self._now
+
+    def _booting_slots(self, circuit: str) -> set[NamespacedName]:
+        """Return the slots on the circuit whose machines are booting."""
+        if circuit not in self._booting_by_circuit:
+            slots = self._source.slots_on_circuit(circuit)
+            self._booting_by_circuit[circuit] = {
+                NamespacedName(slot.namespace, slot.name) for slot in slots if self._is_slot_booting(slot)
+            }
+        return self._booting_by_circuit[circuit]
+
+    def _is_slot_booting(self, slot: Node) -> bool:
+        jobs = (job for job, _ in self._startup_jobs(slot) if not job.finished and not self._is_stuck_suspended(job))
+        return any(jobs) or any(map(partial(self._is_claim_booting, slot), self._source.claims_of(slot)))
+
+    def _is_claim_booting(self, slot: Node, claim: NodeClaim) -> bool:
+        if claim.phase is not ClaimPhase.BOOTING or claim.deleting or awaits_startup_retry(claim):
+            return False
+        since = claim.status.started_at or claim.metadata.creation_timestamp or self._now
+        return self._now < since + stuck_timeout(claim, slot, self._settings)
+
+    def _startup_jobs(self, slot: Node) -> Iterable[tuple[Job, str]]:
+        """Yield each startup Job of the slot with the UID of the claim that requested it."""
+        for job in self._source.jobs_of(slot):
+            job_id = identify_job(job)
+            if job_id is not None and job_id.kind == names.JOB_TYPE_STARTUP:
+                yield job, job_id.requester_uid
+
+    def _is_stuck_suspended(self, job: Job) -> bool:
+        """Return whether the Job has been suspended past the stuck threshold. A running Job has its own deadline."""
+        created = job.metadata.creation_timestamp or self._now
+        return job.suspended and self._now >= created + timedelta(seconds=self._settings.stuck_threshold())
+
+    def _pool_power_requests(self, pool: NamespacedName) -> dict[str, datetime]:
+        """Return the time of the latest power request for each claim UID in the pool."""
+        if pool not in self._requests_by_pool:
+            latest: dict[str, datetime] = {}
+            for slot in self._source.slots_in_pool(pool):
+                for claim_uid, at in self._slot_power_requests(slot):
+                    latest[claim_uid] = max(min(at, self._now), latest.get(claim_uid, at))
+            self._requests_by_pool[pool] = latest
+        return self._requests_by_pool[pool]
+
+    def _slot_power_requests(self, slot: Node) -> Iterable[tuple[str, datetime]]:
+        """Yield (claim UID, time) for each known power request of the slot.
+
+        A suspended Job may start at any moment and counts as a request made now. If both the claim and the Job are
+        gone, the pending shutdown on the slot gives a time just before the request.
+        """
+        from_claims = {
+            claim.uid: at for claim in self._source.claims_of(slot) if (at := claim.status.power_requested_at)
+        }
+        yield from from_claims.items()
+        for job, claim_uid in self._startup_jobs(slot):
+            if not job.suspended:
+                yield claim_uid, job_timeout_start(job, self._now)
+            elif not self._is_stuck_suspended(job):
+                yield claim_uid, self._now
+        record = PendingShutdown.read(slot)
+        if (
+            record is not None
+            and record.committed_at is not None
+            and not record.cancelled
+            and record.claim_uid not in from_claims
+        ):
+            yield record.claim_uid, record.committed_at
+
+
+def circuit_limits(slots: Iterable[Node]) -> set[int]:
+    """Return the distinct `maxBooting` values of the slots. The smallest one applies."""
+    return {slot.spec.circuit.max_booting for slot in slots if slot.spec.circuit is not None}

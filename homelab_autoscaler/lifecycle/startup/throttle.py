@@ -1,0 +1,251 @@
+"""Throttles startups to respect an electrical circuit's boot limit and a pool's boot spacing.
+
+A startup is checked twice. The first check happens before any write, uses the caches, and admits waiting claims oldest
+first. The second uses the API server and happens while the startup Job exists but is still suspended. Suspended Jobs
+count as boots, so of two simultaneous startups at least one sees the other and deletes its own Job. This holds even
+across two operator processes.
+
+The queue of waiting claims is kept in memory. After a restart it is refilled from the cache, and each claim has a short
+time to ask again before it loses its position.
+"""
+
+from __future__ import annotations
+
+import threading
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.lifecycle.conditions import OperationBlockedError
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_SLOT
+from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.startup.in_progress import (
+    NamespacedName,
+    StartupRequest,
+    StartupsInProgress,
+    circuit_limits,
+)
+from homelab_autoscaler.runtime import Request
+from homelab_autoscaler.slot.job_identity import job_slot_name
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.claim.status import ClaimStatusWriter
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Cache, Client, Lister
+    from homelab_autoscaler.settings import Settings
+
+_EARLIEST_TIME: Final = datetime.min.replace(tzinfo=UTC)
+INDEX_CIRCUIT: Final = "circuit"
+"""Index of slots by electrical circuit name, across pools and namespaces."""
+
+
+def circuit_of_slot(slot: Node) -> Iterable[str]:
+    """Return a slot's `INDEX_CIRCUIT` key."""
+    return (slot.spec.circuit.name,) if slot.spec.circuit else ()
+
+
+@dataclass(frozen=True, slots=True)
+class _QueueEntry:
+    """A startup in the queue.
+
+    Attributes:
+        request: The startup.
+        expires_at: When it is dropped from the queue unless it asks again.
+    """
+
+    request: StartupRequest
+    expires_at: datetime
+
+
+class StartupThrottle:
+    """Decides which waiting startups may begin. Thread-safe.
+
+    Args:
+        cache: The informer cache. Slots must have `INDEX_CIRCUIT`.
+        client: The API client, for the uncached check.
+        namespace: The namespace that the operator manages, or None for all.
+        claims: Used to extend the deadlines of waiting claims.
+        settings: The operator's settings.
+    """
+
+    def __init__(
+        self, cache: Cache, client: Client, namespace: str | None, claims: ClaimStatusWriter, settings: Settings
+    ) -> None:
+        self._cached = _CachedSource(cache.lister(Node), cache.lister(NodeClaim), cache.lister(Job))
+        self._groups = cache.lister(Group)
+        self._client = client
+        self._namespace = namespace
+        self._claims = claims
+        self._settings = settings
+        self._lock = threading.Lock()
+        self._queue: dict[NamespacedName, _QueueEntry] = {}
+        self._queue_restored = False
+
+    @contextmanager
+    def admit(self, snapshot: SlotSnapshot, claim: NodeClaim) -> Iterator[None]:
+        """Enter the block only if the claim's startup may begin now.
+
+        Raises:
+            OperationBlockedError: The startup has to wait. The claim's deadline was extended if it was close.
+        """
+        request = _startup_request(snapshot.slot, snapshot.group, claim)
+        if not request.is_throttled or takeover.find_inherited_startup(snapshot, self._settings) is not None:
+            yield  # No limit applies, or the claim takes over a startup and sends no power command.
+            return
+        blocked = self._enqueue(request, snapshot.now)
+        if blocked is not None:
+            self._claims.extend_deadline(claim, snapshot.slot, self._settings)
+            raise blocked
+        try:
+            yield
+        except Exception:
+            with self._lock:
+                self._queue.pop(request.slot, None)  # Blocked by something else, so do not hold up the queue.
+            raise
+
+    def check_uncached(self, snapshot: SlotSnapshot, claim_uid: str) -> str:
+        """Check the limits against the API server. Return why the Job must stay suspended, or ""."""
+        claim = next((entry for entry in snapshot.claims if entry.uid == claim_uid), None)
+        request = _startup_request(snapshot.slot, snapshot.group, claim) if claim is not None else None
+        if request is None or not request.is_throttled:
+            return ""
+        blocked = StartupsInProgress(
+            _UncachedSource(self._client, self._namespace), snapshot.now, self._settings
+        ).check(request)
+        return blocked.condition.message if blocked is not None else ""
+
+    def slots_to_requeue(self, claim: NodeClaim) -> list[Request]:
+        """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
+        if not self._queue or (claim.in_boot_window and not awaits_startup_retry(claim)):
+            return []
+        slot = self._cached.slots.get(claim.slot_name, claim.namespace)
+        circuit = slot.spec.circuit if slot is not None else None
+        if circuit is None:
+            return []
+        with self._lock:
+            waiting = [entry.request for entry in self._queue.values() if entry.request.circuit == circuit.name]
+        return [Request(*request.slot) for request in sorted(waiting, key=_queue_order)[: circuit.max_booting]]
+
+    def limit_mismatch_conditions(self, slot: Node) -> list[Condition]:
+        """Return a condition if the slots on this slot's circuit have different `maxBooting` values."""
+        if slot.spec.circuit is None:
+            return []
+        max_booting = circuit_limits(self._cached.slots_on_circuit(slot.spec.circuit.name))
+        if len(max_booting) <= 1:
+            return []
+        message = (
+            f'spec.circuit.maxBooting: the slots of circuit "{slot.spec.circuit.name}" say '
+            f"{' and '.join(map(str, sorted(max_booting)))}, and the smallest counts: write the same number in each"
+        )
+        return [new_condition(SlotCondition.CIRCUIT_LIMITS_DIFFER, True, "SmallestCounts", message)]
+
+    def _enqueue(self, request: StartupRequest, now: datetime) -> OperationBlockedError | None:
+        """Queue the startup. Return the error to raise if it must wait, counting older claims first."""
+        poll = timedelta(seconds=self._settings.finalizer_poll)
+        with self._lock:
+            if not self._queue_restored:
+                self._queue_restored = True
+                self._restore_queue(now)
+            self._queue[request.slot] = _QueueEntry(request, now + poll)
+            self._queue = {key: entry for key, entry in self._queue.items() if self._is_still_waiting(entry, now)}
+            in_progress = StartupsInProgress(self._cached, now, self._settings)
+            for older in sorted((entry.request for entry in self._queue.values()), key=_queue_order):
+                if older == request:
+                    break
+                if in_progress.check(older) is None:
+                    in_progress.add(older)
+            blocked = in_progress.check(request)
+            if blocked is None:
+                return None
+            retry_at = blocked.until or now + poll
+            self._queue[request.slot] = _QueueEntry(request, retry_at + poll)
+            return OperationBlockedError(blocked.condition, retry_at)
+
+    def _restore_queue(self, now: datetime) -> None:
+        """Refill the queue after a restart, so that older claims keep their position for a short time."""
+        expires_at = now + timedelta(seconds=self._settings.drain_pass)
+        for slot in self._cached.slots.list():
+            group = self._groups.get(slot.group, slot.namespace) if slot.group else None
+            for claim in self._cached.claims_of(slot):
+                request = _startup_request(slot, group, claim)
+                if request.is_throttled:
+                    self._queue[request.slot] = _QueueEntry(request, expires_at)
+
+    def _is_still_waiting(self, queued: _QueueEntry, now: datetime) -> bool:
+        """Return whether the entry has not expired and its claim, according to the cache, still needs a Job."""
+        request = queued.request
+        claims = self._cached.claims.by_index(INDEX_SLOT, f"{request.slot.namespace}/{request.slot.name}")
+        claim = next((entry for entry in claims if entry.uid == request.claim_uid), None)
+        return now < queued.expires_at and claim is not None and claim.in_boot_window and not claim.status.job_name
+
+
+def _queue_order(request: StartupRequest) -> tuple[datetime, str]:
+    return request.created_at, request.claim_uid
+
+
+def _startup_request(slot: Node, group: Group | None, claim: NodeClaim) -> StartupRequest:
+    return StartupRequest(
+        slot=NamespacedName(slot.namespace, slot.name),
+        claim_uid=claim.uid,
+        created_at=claim.metadata.creation_timestamp or _EARLIEST_TIME,
+        circuit=slot.spec.circuit.name if slot.spec.circuit else "",
+        pool=NamespacedName(slot.namespace, slot.group),
+        spacing=group.spec.boot_spacing if group is not None else None,
+    )
+
+
+class _CachedSource:
+    """A `StartupSource` backed by the informer caches."""
+
+    def __init__(self, slots: Lister[Node], claims: Lister[NodeClaim], jobs: Lister[Job]) -> None:
+        self.slots = slots
+        self.claims = claims
+        self._jobs = jobs
+
+    def slots_on_circuit(self, name: str) -> Sequence[Node]:
+        return self.slots.by_index(INDEX_CIRCUIT, name)
+
+    def slots_in_pool(self, pool: NamespacedName) -> Sequence[Node]:
+        return self.slots.by_index(INDEX_GROUP, f"{pool.namespace}/{pool.name}")
+
+    def claims_of(self, slot: Node) -> Iterable[NodeClaim]:
+        return self.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
+
+    def jobs_of(self, slot: Node) -> Iterable[Job]:
+        return self._jobs.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
+
+
+class _UncachedSource:
+    """A `StartupSource` backed by three list requests, made on construction."""
+
+    def __init__(self, client: Client, namespace: str | None) -> None:
+        # List Jobs first. If a Job finishes between the two lists, its claim shows the startup.
+        selector = f"{names.LABEL_JOB_TYPE}={names.JOB_TYPE_STARTUP}"
+        self._jobs: dict[NamespacedName, list[Job]] = {}
+        for job in client.list(Job, namespace, label_selector=selector).items:
+            self._jobs.setdefault(NamespacedName(job.namespace, job_slot_name(job)), []).append(job)
+        self._claims: dict[NamespacedName, list[NodeClaim]] = {}
+        for claim in client.list(NodeClaim, namespace).items:
+            self._claims.setdefault(NamespacedName(claim.namespace, claim.slot_name), []).append(claim)
+        self._slots = client.list(Node, namespace).items
+
+    def slots_on_circuit(self, name: str) -> Sequence[Node]:
+        return [slot for slot in self._slots if name in circuit_of_slot(slot)]
+
+    def slots_in_pool(self, pool: NamespacedName) -> Sequence[Node]:
+        return [slot for slot in self._slots if NamespacedName(slot.namespace, slot.group) == pool]
+
+    def claims_of(self, slot: Node) -> Iterable[NodeClaim]:
+        return self._claims.get(NamespacedName(slot.namespace, slot.name), [])
+
+    def jobs_of(self, slot: Node) -> Iterable[Job]:
+        return self._jobs.get(NamespacedName(slot.namespace, slot.name), [])

@@ -1,0 +1,97 @@
+"""Writes a slot's phase, history and conditions, using optimistic concurrency.
+
+The observation controller writes `powerState` together with the phase. The slot controller writes the phase only if its
+snapshot agrees with the recorded `powerState`, so it cannot overwrite the result of another observation. The readiness
+gate has just read the Node from the API server and skips that comparison.
+
+These fields are only informational. No power decision reads them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.conditions import merge_conditions, without_conditions
+from homelab_autoscaler.phase import derive, expire_history, record, record_energy
+from homelab_autoscaler.runtime import ConflictError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from homelab_api.meta import Condition, JsonObject
+    from homelab_autoscaler.energy.metering import Metering
+    from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.settings import Settings
+
+
+class SlotStatusWriter:
+    """Writes the status of slots, except `lastClaim`."""
+
+    def __init__(self, client: Client, settings: Settings, metering: Metering, writes: SlotWrites) -> None:
+        client.before_request(writes.asks)
+        client.on_answer(writes.answered)
+        client.on_write(writes.heard)
+        self._writes = writes
+        self._metering = metering
+        self._client = client
+        self._settings = settings
+
+    def write_reconciled(
+        self, snapshot: SlotSnapshot, changes: Iterable[Condition] = (), drop: Sequence[str] = ()
+    ) -> bool:
+        """Write the status at the end of a reconcile.
+
+        Args:
+            snapshot: The snapshot that the reconcile used.
+            changes: Conditions to merge.
+            drop: Condition types to remove.
+
+        Returns:
+            False on a conflict. The caller should then retry with a new snapshot.
+        """
+        recorded_power = snapshot.slot.status.power_state
+        fields = self._phase_fields(snapshot) if recorded_power in (None, snapshot.power) else {}
+        return self._write(snapshot, fields, changes, drop)
+
+    def write_observed(self, snapshot: SlotSnapshot, changes: Iterable[Condition]) -> bool:
+        """Write the observed power state and the resulting phase in one patch. Return False on a conflict."""
+        fields = self._phase_fields(snapshot)
+        if snapshot.slot.status.power_state is not snapshot.power:
+            fields["powerState"] = snapshot.power.value
+        return self._write(snapshot, fields, changes, ())
+
+    def write_uncached(self, snapshot: SlotSnapshot) -> bool:
+        """Write the phase from an uncached Node, ignoring the recorded `powerState`. Return False on a conflict."""
+        return self._write(snapshot, self._phase_fields(snapshot), (), ())
+
+    def _phase_fields(self, snapshot: SlotSnapshot) -> JsonObject:
+        inputs = snapshot.decision_input()
+        claim = snapshot.owning_claim
+        reason = claim.status.reason.value if claim and claim.status.reason else ""
+        status = snapshot.slot.status
+        fields = record(status, derive(inputs), snapshot.now, inputs.claim, reason, self._settings)
+        return fields or expire_history(status, snapshot.now, self._settings)
+
+    def _write(
+        self, snapshot: SlotSnapshot, fields: JsonObject, changes: Iterable[Condition], drop: Sequence[str]
+    ) -> bool:
+        slot = snapshot.slot
+        kept = without_conditions(slot.status.conditions, *drop)
+        merged = merge_conditions(kept, changes, snapshot.now)
+        status = dict(fields)
+        if "phase" in fields or "powerState" in fields:
+            status |= record_energy(slot, self._metering.sample(snapshot))
+        if merged != slot.status.conditions:
+            status["conditions"] = [entry.to_json() for entry in merged]
+        if slot.status.observed_generation != slot.metadata.generation:
+            status["observedGeneration"] = slot.metadata.generation
+        if not status:
+            return True
+        try:
+            with self._writes.replacing(slot):
+                self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+        except ConflictError:
+            return False
+        return True

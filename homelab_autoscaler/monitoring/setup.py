@@ -1,0 +1,51 @@
+"""Registers the machine and pool metrics with a manager."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
+from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Manager
+
+
+def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
+    """Register the machine metrics. They use the informer caches and need no thread or API request.
+
+    Only the leader reports machines, so that a sum over all replicas is correct.
+
+    Args:
+        manager: A manager that has the controllers' informers and has not started yet.
+        namespace: The pools' namespace, or None for all namespaces.
+    """
+    cache, label = manager.cache, PoolLabel(qualified=namespace is None)
+    groups, slots = cache.registered(Group), cache.registered(Node)
+    claims, jobs = cache.registered(NodeClaim), cache.registered(Job)
+
+    def read_fleet() -> FleetSnapshot:
+        # Without leader election, a process leads before its caches have synced. A partial list would look as if
+        # machines had disappeared.
+        if not (manager.leadership.is_leader() and groups.has_synced() and slots.has_synced() and claims.has_synced()):
+            return FleetSnapshot()
+        leader_period = manager.leadership.since, manager.clock.now()
+        return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), label, leader_period)
+
+    counter = ActivityRecorder(
+        activity=ActivityMetrics(),
+        label=label,
+        is_leader=manager.leadership.is_leader,
+        groups=groups.lister,
+        slots=slots.lister,
+        claims=claims.lister,
+        jobs=jobs.lister,
+    )
+    groups.add_handler(counter.on_group_event, name="metrics", direct=True)
+    slots.add_handler(counter.on_slot_event, name="metrics", direct=True)
+    claims.add_handler(counter.on_claim_event, name="metrics", direct=True)
+    jobs.add_handler(counter.on_job_event, name="metrics", direct=True)
+    manager.metrics.registry.register(counter.activity)
+    manager.metrics.registry.register(FleetCollector(read_fleet))

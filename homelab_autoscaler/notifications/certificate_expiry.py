@@ -1,0 +1,64 @@
+"""Records Warning events for certificates that expire soon.
+
+The events are recorded on every Group, because an expired certificate would stop power operations for its machines.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.meta import format_time
+from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.runtime import Clock, EventRecorder, Lister, StopSignal
+
+EXPIRY_WARNING: Final = timedelta(days=14)
+"""Certificates that the operator manages itself are renewed long before this threshold."""
+_INITIAL_DELAY: Final = 60.0
+"""Seconds before the first check, which gives the servers time to load their certificates."""
+_CHECK_INTERVAL: Final = 3600.0
+_DEDUPE_WINDOW: Final = 86400.0
+
+
+class CertificateExpiryMonitor:
+    """A Runnable that checks certificates hourly and warns once a day. `time_factor` divides its intervals."""
+
+    name = "expiry"
+
+    def __init__(self, groups: Lister[Group], recorder: EventRecorder, clock: Clock, time_factor: float) -> None:
+        self._groups = groups
+        self._recorder = recorder
+        self._clock = clock
+        self._time_factor = time_factor
+        self._servers: dict[str, Callable[[], Mapping[str, datetime]]] = {}
+
+    def add(self, server: str, expiry: Callable[[], Mapping[str, datetime]]) -> None:
+        """Register a server's certificates. Call this before the manager starts.
+
+        Args:
+            server: The server's name as it should appear in events.
+            expiry: Returns the expiry time of each certificate in use, keyed by the certificate's role.
+        """
+        self._servers[server] = expiry
+
+    def run(self, stop: StopSignal) -> None:
+        """Check the certificates periodically until `stop` is set."""
+        delay = _INITIAL_DELAY
+        while not self._clock.sleep(delay / self._time_factor, stop):
+            delay = _CHECK_INTERVAL
+            for server, expiry in self._servers.items():
+                for role, expires_at in expiry().items():
+                    if expires_at - self._clock.now() < EXPIRY_WARNING:
+                        self._warn(
+                            f"the {role} certificate of {server} is valid until {format_time(expires_at)}: renew it"
+                        )
+
+    def _warn(self, text: str) -> None:
+        for group in self._groups.list():
+            self._recorder.event(group, "Warning", CERTIFICATE_EXPIRING, text, dedupe=(text,), window=_DEDUPE_WINDOW)

@@ -1,0 +1,102 @@
+"""Defines which events cause a notification, which notifications are duplicates, and their HTTP format."""
+
+from __future__ import annotations
+
+import html
+from collections import Counter
+from dataclasses import asdict, dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+import orjson
+
+from homelab_api.fivespot.v1alpha1 import MachineReason
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import GroupCondition
+from homelab_autoscaler.claim.lookup import related_slot_name
+from homelab_autoscaler.claim.status import WARNING_CONDITIONS
+from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_MISMATCH
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime.recorder import RecordedEvent
+
+_HOUR: Final = 3600.0
+DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
+    **dict.fromkeys((*WARNING_CONDITIONS, POWER_MISMATCH), 6 * _HOUR),
+    GroupCondition.POOL_SUSPECT: _HOUR,
+    MACHINE_RECLAIMED: _HOUR / 6,
+    CERTIFICATE_EXPIRING: 12 * _HOUR,
+}
+"""The event reasons that cause a notification, each with the seconds for which duplicates are suppressed."""
+_MAX_SUMMARY_TITLES: Final = 10
+
+
+@dataclass(frozen=True, slots=True)
+class Notification:
+    """A message for the user. The field names are the keys of the JSON format.
+
+    `kind`, `namespace` and `name` identify the event's object. They are None in a summary.
+    """
+
+    at: datetime
+    reason: str
+    title: str
+    message: str
+    kind: str | None = None
+    namespace: str | None = None
+    name: str | None = None
+    slot: str | None = None
+
+    @property
+    def dedupe_key(self) -> str:
+        """The deduplication key.
+
+        It is equal for a slot and its claim, and for all Groups warned about one certificate.
+        """
+        return self.message if self.reason == CERTIFICATE_EXPIRING else self.title
+
+
+def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notification | None:
+    """Return the notification for an event, or None if its reason does not cause one."""
+    slot, reason = related_slot_name(obj), event.reason
+    if reason == MachineReason.RECLAIM_DISABLED_SCHEDULE and slot is None:
+        reason = MACHINE_RECLAIMED  # A Cluster API machine has no slot that would record this event.
+    if reason not in DEDUPE_SECONDS_BY_REASON:
+        return None
+    title = f"{reason}: {obj.namespace}/{slot or obj.name}"
+    return Notification(event.at, reason, title, event.message, obj.resource.kind, obj.namespace, obj.name, slot)
+
+
+def summarize(notifications: Sequence[Notification]) -> Notification:
+    """Combine notifications into one that has a count per reason and the first ten titles."""
+    counts = ", ".join(f"{count} {reason}" for reason, count in Counter(n.reason for n in notifications).items())
+    lines = [notification.title for notification in notifications[:_MAX_SUMMARY_TITLES]]
+    if len(notifications) > _MAX_SUMMARY_TITLES:
+        lines.append(f"and {len(notifications) - _MAX_SUMMARY_TITLES} more: see `homelab-autoscaler status`")
+    return Notification(notifications[-1].at, "Summary", f"Summary: {counts}", "\n".join(lines))
+
+
+class NotificationFormat(StrEnum):
+    """The format of the request body."""
+
+    JSON = "json"
+    NTFY = "ntfy"
+    SLACK = "slack"
+
+
+def render_request(notification: Notification, body_format: NotificationFormat) -> tuple[dict[str, str], bytes]:
+    """Return the headers and body of the POST request."""
+    if body_format is NotificationFormat.NTFY:
+        headers = {"Content-Type": "text/plain; charset=utf-8", "Title": notification.title, "Tags": "warning"}
+        return headers, notification.message.encode()
+    if body_format is NotificationFormat.SLACK:
+        # Messages can quote text from devices and machine owners. Escape it so that `<!channel>` does not become a
+        # mention.
+        body = {"text": html.escape(f"*{notification.title}*\n{notification.message}", quote=False)}
+    else:
+        body = {"apiVersion": "v1", **asdict(notification), "at": format_time(notification.at)}
+    return {"Content-Type": "application/json"}, orjson.dumps(body)

@@ -1,0 +1,91 @@
+"""Posts notifications over HTTP. The URL is a secret, so no error message may contain any part of it."""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import re
+import urllib.request
+from http import HTTPStatus
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+from urllib.parse import SplitResult, unquote_to_bytes, urlsplit
+
+from homelab_autoscaler.notifications.notification import render_request
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.notifications.notification import Notification, NotificationFormat
+
+_TIMEOUT: Final = 5.0
+_RETRYABLE_STATUSES: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
+
+
+class DeliveryError(Exception):
+    """A notification was not delivered.
+
+    Attributes:
+        retry_after: The minimum seconds before a retry, or None if retrying would not help.
+    """
+
+    def __init__(self, message: str, retry_after: float | None = 0.0) -> None:
+        super().__init__(message)
+        self.retry_after = retry_after
+
+
+class NotificationReceiver:
+    """The HTTP endpoint that receives notifications.
+
+    Redirects are not followed. The proxy environment variables are respected.
+
+    Args:
+        url: The URL, or a file that contains it and is read again for each notification. `user:password@` is sent as
+            basic authentication.
+        body_format: The format of the request body.
+
+    Raises:
+        DeliveryError: The URL is invalid, or its file cannot be read.
+    """
+
+    def __init__(self, url: str | Path, body_format: NotificationFormat) -> None:
+        self._url_source = url
+        self._body_format = body_format
+        self._read_url()
+
+    def post(self, notification: Notification) -> None:
+        """Make one attempt to post the notification.
+
+        Raises:
+            DeliveryError: The request failed, or the status was not 2xx.
+        """
+        url = self._read_url()
+        headers, body = render_request(notification, self._body_format)
+        headers["User-Agent"] = "homelab-autoscaler"
+        credentials, _, host = url.netloc.rpartition("@")
+        if credentials:
+            headers["Authorization"] = f"Basic {base64.b64encode(unquote_to_bytes(credentials)).decode()}"
+        opener = urllib.request.OpenerDirector()
+        for handler in (urllib.request.ProxyHandler, urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
+            opener.add_handler(handler())
+        request = urllib.request.Request(url._replace(netloc=host).geturl(), body, headers)  # noqa: S310 - only http(s)
+        try:
+            with opener.open(request, timeout=_TIMEOUT) as response:
+                status, retry_after = response.status, response.headers.get("Retry-After", "")
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            raise DeliveryError(f"no answer ({type(error.__context__ or error).__name__})") from None
+        if status >= HTTPStatus.INTERNAL_SERVER_ERROR or status in _RETRYABLE_STATUSES:
+            raise DeliveryError(f"HTTP {status}", float(retry_after) if retry_after.isdecimal() else 0.0)
+        if status >= HTTPStatus.MULTIPLE_CHOICES:
+            raise DeliveryError(f"HTTP {status}: check the URL and --notify-format", None)
+
+    def _read_url(self) -> SplitResult:
+        source = self._url_source
+        try:
+            text = (source.read_text(encoding="ascii") if isinstance(source, Path) else source).strip()
+            url = urlsplit(text)
+            if re.fullmatch(r"https?://[!-~]+", text) and url.hostname and url.port != 0:
+                return url
+        except OSError as error:
+            raise DeliveryError(f"the file with the URL cannot be read: {error.strerror}") from None
+        except ValueError:
+            pass
+        raise DeliveryError("this is no URL (it is a secret, so not shown): write https://HOST/PATH, in ASCII")

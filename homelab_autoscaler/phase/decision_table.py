@@ -1,0 +1,298 @@
+"""The decision table: maps a slot's input to its phase, state machine state and next operation.
+
+`matching_rule`, `state`, `derive`, `next_event` and the documentation generator all read the same rules, so they cannot
+disagree. The functions are pure. The uncached check before a Job is unsuspended relies on this: it evaluates the table
+again with fresh input and expects the same operation.
+
+See docs/design/decision-table.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from homelab_api.v2alpha1 import PowerState, SlotPhase
+from homelab_autoscaler.phase.input import ClaimKind, Input
+
+
+class MachineState(StrEnum):
+    """A state of the node state machine."""
+
+    SHUTDOWN = "shutdown"
+    STARTINGUP = "startingup"
+    READY = "ready"
+    SHUTTINGDOWN = "shuttingdown"
+
+
+class Operation(StrEnum):
+    """A power operation. Each one sends a single power command to the machine."""
+
+    START_NODE = "StartNode"
+    SHUTDOWN_NODE = "ShutdownNode"
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """One rule of the decision table.
+
+    Attributes:
+        number: The rule's number in the documentation.
+        reclaimed: The rule matches reclaimed machines.
+        claim_kinds: The kinds of owning claim that the rule matches.
+        power: The power state that the rule matches. None matches both.
+        unrequested: No claim requests the machine in this rule, so `power` is compared with `Input.counts_as_on`
+            instead of the observed power state.
+        usable: The value of `Input.usable` that the rule matches. None matches both.
+        slot_phase: The phase that the slot reports.
+        state: The state of the node state machine.
+        state_when_off: Replaces `state` when the machine is observed off. None if there is no difference.
+        operation: The operation to start, or None.
+        title: A description of the situation, for users.
+        action: A description of what the operator does in it, for users.
+    """
+
+    number: int
+    reclaimed: bool
+    claim_kinds: frozenset[ClaimKind]
+    power: PowerState | None
+    unrequested: bool
+    usable: bool | None
+    slot_phase: SlotPhase
+    state: MachineState
+    state_when_off: MachineState | None
+    operation: Operation | None
+    title: str
+    action: str
+
+    def matches(self, inputs: Input) -> bool:
+        """Return whether this rule applies to the input."""
+        if self.reclaimed or inputs.reclaimed:
+            return self.reclaimed and inputs.reclaimed
+        is_on = inputs.counts_as_on if self.unrequested else inputs.power is PowerState.ON
+        return (
+            inputs.claim_kind in self.claim_kinds
+            and self.power in (None, PowerState.ON if is_on else PowerState.OFF)
+            and self.usable in (None, inputs.usable)
+        )
+
+
+def _rule(  # noqa: PLR0917 - positional arguments keep the table readable
+    number: int,
+    claims: ClaimKind | frozenset[ClaimKind],
+    power: PowerState | None,
+    slot_phase: SlotPhase,
+    state: MachineState,
+    title: str,
+    action: str,
+    *,
+    operation: Operation | None = None,
+    usable: bool | None = None,
+    reclaimed: bool = False,
+    state_when_off: MachineState | None = None,
+) -> Rule:
+    kinds = claims if isinstance(claims, frozenset) else frozenset({claims})
+    return Rule(
+        number=number,
+        reclaimed=reclaimed,
+        claim_kinds=kinds,
+        power=power,
+        unrequested=not reclaimed and kinds <= _UNREQUESTED_KINDS,
+        usable=usable,
+        slot_phase=slot_phase,
+        state=state,
+        state_when_off=state_when_off,
+        operation=operation,
+        title=title,
+        action=action,
+    )
+
+
+_UNREQUESTED_KINDS: Final = frozenset({ClaimKind.NONE, ClaimKind.DELETING, ClaimKind.TERMINAL})
+_ON, _OFF = PowerState.ON, PowerState.OFF
+_S = MachineState
+
+RULES: Final[tuple[Rule, ...]] = (
+    _rule(
+        0,
+        frozenset(ClaimKind),
+        None,
+        SlotPhase.RECLAIMED,
+        _S.READY,
+        "The machine is in its owner's hands.",
+        "nothing, until the NodeReclaim is deleted",
+        reclaimed=True,
+        state_when_off=_S.SHUTDOWN,
+    ),
+    _rule(
+        1,
+        ClaimKind.NONE,
+        _OFF,
+        SlotPhase.OFF,
+        _S.SHUTDOWN,
+        "A free slot.",
+        "nothing",
+    ),
+    _rule(
+        2,
+        ClaimKind.NONE,
+        _ON,
+        SlotPhase.DRAINING,
+        _S.READY,
+        "A machine that nobody asked for.",
+        "the shutdown; a slot that was never used waits a minute first",
+        operation=Operation.SHUTDOWN_NODE,
+    ),
+    _rule(
+        3,
+        ClaimKind.PENDING,
+        _OFF,
+        SlotPhase.PENDING,
+        _S.SHUTDOWN,
+        "A request whose boot has not begun.",
+        "the boot",
+        operation=Operation.START_NODE,
+    ),
+    _rule(
+        4,
+        ClaimKind.PENDING,
+        _ON,
+        SlotPhase.BOOTING,
+        _S.STARTINGUP,
+        "A request for a machine that is already on.",
+        "a monitor and the readiness gate",
+    ),
+    _rule(
+        5,
+        ClaimKind.BOOTING,
+        None,
+        SlotPhase.BOOTING,
+        _S.STARTINGUP,
+        "A boot that was asked for.",
+        "the monitor of the startup Job, then the readiness gate",
+    ),
+    _rule(
+        6,
+        ClaimKind.READY,
+        _ON,
+        SlotPhase.READY,
+        _S.READY,
+        "A machine that takes the pool's work.",
+        "nothing",
+        usable=True,
+    ),
+    _rule(
+        7,
+        ClaimKind.READY,
+        _ON,
+        SlotPhase.BOOTING,
+        _S.STARTINGUP,
+        "A wanted machine that cannot take work: cordoned, or tainted as not ready.",
+        "nothing; the report waits for the node",
+        usable=False,
+    ),
+    _rule(
+        8,
+        ClaimKind.READY,
+        _OFF,
+        SlotPhase.BOOTING,
+        _S.STARTINGUP,
+        "A wanted machine whose node is not Ready, or not there.",
+        "nothing; once it was silent for one boot window the claim ends as MachineGone",
+    ),
+    _rule(
+        9,
+        ClaimKind.DELETING,
+        _ON,
+        SlotPhase.DRAINING,
+        _S.READY,
+        "A request that was withdrawn while its machine is on.",
+        "the shutdown; then the claim's finalizer releases",
+        operation=Operation.SHUTDOWN_NODE,
+    ),
+    _rule(
+        10,
+        ClaimKind.DELETING,
+        _OFF,
+        SlotPhase.OFF,
+        _S.SHUTDOWN,
+        "A withdrawn request whose machine seems off.",
+        "nothing; the claim ends completed once off is confirmed",
+    ),
+    _rule(
+        11,
+        ClaimKind.TERMINAL,
+        _ON,
+        SlotPhase.DRAINING,
+        _S.READY,
+        "A request that ended while its machine is on.",
+        "the shutdown: an ended claim is not a want",
+        operation=Operation.SHUTDOWN_NODE,
+    ),
+    _rule(
+        12,
+        ClaimKind.TERMINAL,
+        _OFF,
+        SlotPhase.OFF,
+        _S.SHUTDOWN,
+        "A request that ended, and its machine seems off.",
+        "nothing; the claim's finalizer leaves once off is confirmed",
+    ),
+)
+"""The decision table. Every input matches exactly one rule."""
+
+
+def matching_rule(inputs: Input) -> Rule:
+    """Return the rule that applies to the input."""
+    return next(rule for rule in RULES if rule.matches(inputs))
+
+
+def state(inputs: Input) -> MachineState:
+    """Return the state in which the node state machine starts a reconcile.
+
+    The state is `shuttingdown` while a shutdown is in flight, so that a second shutdown cannot be triggered.
+    """
+    rule = matching_rule(inputs)
+    if rule.state_when_off and inputs.power is PowerState.OFF:
+        return rule.state_when_off
+    if rule.operation is Operation.SHUTDOWN_NODE and inputs.shutdown_in_flight:
+        return MachineState.SHUTTINGDOWN
+    return rule.state
+
+
+def derive(inputs: Input) -> SlotPhase:
+    """Return the phase that the slot reports. The phase is informational and never drives a decision."""
+    return matching_rule(inputs).slot_phase
+
+
+def next_event(inputs: Input) -> Operation | None:
+    """Return the operation that is due now, or None.
+
+    No operation is due while the slot has duplicate claims, a shutdown is in flight, or a Job of another operation is
+    unfinished. A machine that is requested again therefore waits for its shutdown to end before it starts. The caller
+    must still check locks, attempt limits and pauses.
+    """
+    if inputs.has_duplicate_claims or inputs.shutdown_in_flight or inputs.other_job_unfinished:
+        return None
+    return matching_rule(inputs).operation
+
+
+def is_free(inputs: Input) -> bool:
+    """Return whether the machine counts as off, is not reclaimed and has no active claim.
+
+    This is not enough to claim the slot. See `claim.availability` for the other requirements.
+    """
+    return (
+        derive(inputs) is SlotPhase.OFF
+        and inputs.claim_kind is not ClaimKind.DELETING
+        and not inputs.has_duplicate_claims
+    )
+
+
+def can_finalize_claim(inputs: Input) -> bool:
+    """Return whether a deleted or finished claim may drop its finalizer because the machine is off.
+
+    The machine must be confirmed off. A node that is merely not Ready proves nothing.
+    """
+    return matching_rule(inputs).number in (10, 12) and inputs.off_confirmed

@@ -1,0 +1,107 @@
+"""The contract between the operator and a power Job: the request, environment variables and exit codes."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_api.meta import JsonObject
+
+ENV_REQUEST: Final = "HOMELAB_POWER_ORDER"
+"""The request as JSON. It is passed through a pod annotation, so that the kubelet does not expand `$(VAR)` in it."""
+ENV_RELEASED: Final = "HOMELAB_POWER_RELEASED"
+"""The token that the operator sets when it unsuspends the Job. Without it, the Job sends no command."""
+ENV_SECRETS: Final = "HOMELAB_POWER_SECRETS"
+"""A colon-separated list of directories, one per Secret and named after it."""
+ENV_MESSAGE: Final = "HOMELAB_POWER_MESSAGE"
+"""The path of the container's termination message file."""
+CONTAINER: Final = "power"
+"""The name of the container that runs the drivers."""
+COMMAND: Final = ("homelab-autoscaler", "power", "run")
+"""The command of a Job that powers a machine on or off."""
+PROBE_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
+"""The command of a Job that only queries the power state."""
+NOTHING_SENT_CODES: Final = frozenset({10, 11, 12, 13, 15})
+"""The values of `ExitCode` which guarantee that no command took effect."""
+UNREACHABLE_CODE: Final = 15
+"""The exit code which means that the machine did not respond to any attempt."""
+SECRETS_PATH: Final = "/var/run/homelab/secrets"
+MESSAGE_PATH: Final = "/dev/termination-log"
+_ADDRESS_FIELDS: Final = ("address", "host", "node")
+"""The driver settings that can hold the device's address."""
+_SECRET_FIELD_SUFFIX: Final = "ecretName"  # noqa: S105 - matches both secretName and caSecretName
+
+
+class Action(StrEnum):
+    """What a power Job does with the machine."""
+
+    ON = "on"
+    OFF = "off"
+    QUERY = "ask"
+    """Only query the power state."""
+
+
+@dataclass(frozen=True, slots=True)
+class DriverStep:
+    """One device in a sequence.
+
+    Attributes:
+        driver: The driver's field in the slot, for example `redfish`.
+        settings: The value of that field.
+        then_wait: Seconds to wait before the next step.
+    """
+
+    driver: str
+    settings: JsonObject
+    then_wait: int = 0
+
+    @property
+    def address(self) -> str:
+        """The device's address, or "" if the driver does not contact the device directly."""
+        values = (self.settings.get(field) for field in _ADDRESS_FIELDS)
+        return next((value for value in values if isinstance(value, str) and value), "")
+
+    def secrets(self) -> Iterator[tuple[str, str]]:
+        """Yield (field, Secret name) for each Secret that the driver reads."""
+        for field, value in self.settings.items():
+            if field.endswith(_SECRET_FIELD_SUFFIX) and isinstance(value, str) and value:
+                yield field, value
+
+
+@dataclass(frozen=True, slots=True)
+class PowerRequest:
+    """The work of one power Job.
+
+    Attributes:
+        action: Power on, power off or query.
+        steps: The devices to use, in order. The last one confirms the result.
+        timeout: Seconds from the Job's start until it is terminated.
+    """
+
+    action: Action
+    steps: tuple[DriverStep, ...]
+    timeout: int
+
+    def to_json(self) -> str:
+        """Serialize the request as one line of JSON. Equal requests produce equal text."""
+        steps = [{"driver": step.driver, "settings": step.settings, "thenWait": step.then_wait} for step in self.steps]
+        return json.dumps({"way": self.action, "steps": steps, "timeout": self.timeout}, sort_keys=True)
+
+    @classmethod
+    def from_json(cls, text: str) -> PowerRequest:
+        """Parse a request from JSON.
+
+        Raises:
+            ValueError: The text is not a valid request.
+        """
+        try:
+            data: JsonObject = json.loads(text)
+            steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
+            return cls(Action(data["way"]), steps, int(data["timeout"]))
+        except (KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+            raise ValueError(f"no power order: {error!r} in {text[:200]!r}") from error

@@ -1,0 +1,130 @@
+"""Checks of Cluster Autoscaler itself that are reported on each Group.
+
+One check detects that the autoscaler has stopped calling. The other finds missing `--startup-taint` flags. The gRPC
+protocol does not expose flags, so they are read from the autoscaler's Deployment.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.conditions import new_condition
+from homelab_api.core.apps import Deployment
+from homelab_api.v2alpha1 import GroupCondition
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from datetime import datetime
+
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.runtime import Client, Clock
+
+HEARTBEAT_TIMEOUT: Final = 600.0
+"""Seconds without a call after which the autoscaler counts as disconnected. It normally calls every 10 seconds."""
+
+
+class AutoscalerHeartbeat:
+    """Tracks when Cluster Autoscaler last called. Thread-safe; shared by the provider and the Group controller."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._quiet_since = clock.monotonic()
+        self._last_call: datetime | None = None
+
+    def record_call(self) -> None:
+        """Record that the autoscaler has started a loop."""
+        self._quiet_since, self._last_call = self._clock.monotonic(), self._clock.now()
+
+    def conditions(self, current: Sequence[Condition]) -> list[Condition]:
+        """Return the AutoscalerConnected condition, or no condition while a new leader is waiting for a call.
+
+        The message changes only when the state does. Otherwise every autoscaler loop would cause a status write.
+        """
+        timed_out = self._clock.monotonic() - self._quiet_since >= HEARTBEAT_TIMEOUT
+        if not timed_out:
+            message = "Cluster Autoscaler asks for this pool"
+            return (
+                [new_condition(GroupCondition.AUTOSCALER_CONNECTED, True, "Calls", message)] if self._last_call else []
+            )
+        previous = next((entry for entry in current if entry.type == GroupCondition.AUTOSCALER_CONNECTED), None)
+        if self._last_call is None and (previous is None or previous.reason == "NeverCalled"):
+            message = (
+                "Cluster Autoscaler has not called: machines are switched for claims of people and schedules alone"
+            )
+            return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, False, "NeverCalled", message)]
+        since = f"since {self._last_call:%Y-%m-%d %H:%M} UTC" if self._last_call else "since this manager leads"
+        message = (
+            f"Cluster Autoscaler has not called {since}: look at its pod, and at its address and certificate for us"
+        )
+        return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, False, "Silent", message)]
+
+
+log = structlog.get_logger(__name__)
+
+_STARTUP_TAINT_PREFIXES: Final = (
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+)
+
+
+def parse_flags(deployment: Deployment) -> dict[str, list[str]]:
+    """Return the values of each command-line flag in the Deployment, keyed by the flag's name without dashes."""
+    values: dict[str, list[str]] = {}
+    arguments = [
+        argument
+        for container in deployment.spec.template.spec.containers
+        for argument in (*container.command, *container.args)
+    ]
+    for argument, following in zip(arguments, [*arguments[1:], ""], strict=False):
+        if not argument.startswith("-"):
+            continue
+        key, equals, value = argument.lstrip("-").partition("=")
+        if not equals:
+            value = following if following and not following.startswith("-") else "true"
+        values.setdefault(key, []).append(value)
+    return values
+
+
+def describe_missing_startup_taints(flag_values: dict[str, list[str]], groups: Iterable[Group]) -> str:
+    """Return a message that lists the missing `--startup-taint` flags for the groups, or "" if none is missing."""
+    configured = {*flag_values.get("startup-taint", []), *flag_values.get("ignore-taint", [])}
+    taints = {taint.key for group in groups for taint in group.spec.node_readiness_taints}
+    missing = " ".join(
+        f"--startup-taint={key}" for key in sorted(taints - configured) if not key.startswith(_STARTUP_TAINT_PREFIXES)
+    )
+    if not missing:
+        return ""
+    return f"a machine that starts with a readiness taint is taken for one that pods do not fit on: add {missing}"
+
+
+class AutoscalerFlags:
+    """Reads the flags of the Deployment `(namespace, name)` on demand and caches them for `ttl` seconds."""
+
+    def __init__(self, client: Client, clock: Clock, deployment: tuple[str, str], ttl: float) -> None:
+        self._client = client
+        self._clock = clock
+        self._namespace, self._name = deployment
+        self._ttl = ttl
+        self._stale_at = clock.monotonic()
+        self._flag_values: dict[str, list[str]] | None = None
+
+    def startup_taint_warning(self, group: Group) -> str:
+        """Return the warning for this group, or "" if no flag is missing or the Deployment does not exist."""
+        if self._clock.monotonic() >= self._stale_at:
+            self._read()
+            self._stale_at = self._clock.monotonic() + self._ttl
+        flag_values = self._flag_values
+        text = "" if flag_values is None else describe_missing_startup_taints(flag_values, [group])
+        return text and f"{text} to Deployment {self._namespace}/{self._name}"
+
+    def _read(self) -> None:
+        try:
+            self._flag_values = parse_flags(self._client.get(Deployment, self._name, self._namespace))
+        except ApiError as error:
+            log.warning("failed to read the flags of Cluster Autoscaler", error=str(error))
+            if isinstance(error, NotFoundError):
+                self._flag_values = None

@@ -1,0 +1,273 @@
+"""An index of the pool's objects and the relations between them.
+
+It is updated by watch events, and also by the responses to the provider's own writes and uncached reads. A call
+therefore sees the writes of all earlier calls without a request to the API server. Writes by other clients appear when
+their watch event arrives. See `store` for how the two sources are merged.
+"""
+
+from __future__ import annotations
+
+import itertools
+import threading
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, key_of
+from homelab_autoscaler.runtime.cache import is_older
+from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request, read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.provider.state.store import StoreChange, WatchPosition
+
+T = TypeVar("T", bound=KubeObject)
+
+
+def _slot_group(slot: Node) -> list[ObjectKey]:
+    return [ObjectKey(slot.namespace, slot.group)] if slot.group else []
+
+
+def _claim_slot(claim: NodeClaim) -> list[ObjectKey]:
+    return [ObjectKey(claim.namespace, claim.slot_name)]
+
+
+def _claim_node(claim: NodeClaim) -> list[str]:
+    return [claim.status.node_name] if claim.status.node_name and claim.active else []
+
+
+def _reclaim_slot(reclaim: NodeReclaim) -> list[ObjectKey]:
+    return [ObjectKey(reclaim.namespace, reclaim.slot_name)]
+
+
+def _job_slot(job: Job) -> list[ObjectKey]:
+    slot = job_slot_name(job)
+    return [ObjectKey(job.namespace, slot)] if slot else []
+
+
+def _schedule_slot(machine: ScheduledMachine) -> list[ObjectKey]:
+    return [ObjectKey(machine.namespace, machine.spec.slot_ref.name)] if machine.spec.slot_ref else []
+
+
+def _provider_id(node: CoreNode) -> list[str]:
+    return [node.spec.provider_id] if node.spec.provider_id else []
+
+
+class PoolIndex:
+    """The objects of all pools, with a revision per group that changes whenever the group's view may change.
+
+    Thread-safe. Hold `lock` around several queries that must see the same state.
+    """
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.groups: OverlayStore[Group] = OverlayStore({})
+        self.slots: OverlayStore[Node] = OverlayStore(
+            {"group": _slot_group, "node": lambda slot: [slot.spec.kubernetes_node_name]}
+        )
+        self.claims: OverlayStore[NodeClaim] = OverlayStore({"slot": _claim_slot, "node": _claim_node})
+        self.reclaims: OverlayStore[NodeReclaim] = OverlayStore({"slot": _reclaim_slot})
+        self.schedules: OverlayStore[ScheduledMachine] = OverlayStore({"slot": _schedule_slot})
+        self.jobs: OverlayStore[Job] = OverlayStore({"slot": _job_slot})
+        self.nodes: OverlayStore[CoreNode] = OverlayStore({"provider-id": _provider_id})
+        self._stores: dict[type[KubeObject], OverlayStore[Any]] = {
+            Group: self.groups,
+            Node: self.slots,
+            NodeClaim: self.claims,
+            NodeReclaim: self.reclaims,
+            ScheduledMachine: self.schedules,
+            Job: self.jobs,
+            CoreNode: self.nodes,
+        }
+        self._revisions: dict[ObjectKey, int] = {}
+        self._revision_counter = itertools.count(1)
+
+    def revision(self, group: ObjectKey) -> int:
+        """Return the group's revision. Revisions are never reused."""
+        return self._revisions.get(group, 0)
+
+    def set_watch_position_source(self, kind: type[KubeObject], source: Callable[[], WatchPosition]) -> None:
+        """Set the source of a kind's watch position. The default is the highest resourceVersion in its events."""
+        self._stores[kind].position_source = source
+
+    def put(self, obj: KubeObject, *, from_watch: bool = True) -> None:
+        """Add or update an object. `from_watch` is False if it came from the response to a read or write."""
+        with self.lock:
+            store = self._stores[type(obj)]
+            if from_watch:
+                self._apply_changes(store.apply_event(obj))
+            else:
+                self._apply_changes([*store.prune_overlay(), store.apply_response(obj)])
+
+    def remove(self, obj: KubeObject, *, from_watch: bool = True) -> None:
+        """Remove the object with this UID. `from_watch` is False if a read or write showed that it is gone."""
+        with self.lock:
+            store = self._stores[type(obj)]
+            # The affected groups are found through the slot or node itself, so look them up before removing it.
+            groups = self._affected_groups(obj)
+            changes = (
+                store.apply_delete_event(obj)
+                if from_watch
+                else [*store.prune_overlay(), store.apply_delete_response(obj)]
+            )
+            if any(change.before is not change.after for change in changes):
+                self._bump_revisions(groups)
+            self._apply_changes(changes)
+
+    def replace(self, kind: type[T], namespace: str | None, items: Iterable[T], resource_version: str) -> None:
+        """Apply an uncached list. Objects that it does not contain are removed, unless they are newer than the list."""
+        with self.lock:
+            store = self._stores[kind]
+            items = list(items)
+            listed = {item.uid for item in items}
+            for indexed in list(store.objects.values()):
+                in_namespace = namespace is None or indexed.namespace == namespace
+                newer = is_older(resource_version, indexed.metadata.resource_version)
+                if in_namespace and indexed.uid not in listed and not newer:
+                    self.remove(indexed, from_watch=False)
+            for item in items:
+                self.put(item, from_watch=False)
+
+    def prune_overlay(self) -> None:
+        """Drop the results of reads and writes that the watches have caught up with."""
+        with self.lock:
+            for store in self._stores.values():
+                self._apply_changes(store.prune_overlay())
+
+    def prune_deleted_groups(self) -> None:
+        """Drop the revisions of deleted groups."""
+        with self.lock:
+            for group in [group for group in self._revisions if group not in self.groups.objects]:
+                del self._revisions[group]
+
+    def unconfirmed(self) -> list[KubeObject]:
+        """Return the objects seen in a response but not yet in a watch event. They may have been deleted since."""
+        with self.lock:
+            return [obj for store in self._stores.values() for obj in store.unconfirmed.values()]
+
+    def get_if_unchanged(self, kind: type[T], metadata: JsonObject) -> T | None:
+        """Return the indexed object with exactly this UID and resourceVersion, or None."""
+        with self.lock:
+            indexed: T | None = self._stores[kind].objects.get(
+                ObjectKey(metadata.get("namespace") or "", metadata["name"])
+            )
+        if indexed is None or (indexed.uid, indexed.metadata.resource_version) != (
+            metadata.get("uid"),
+            metadata.get("resourceVersion"),
+        ):
+            return None
+        return indexed
+
+    def slots_of(self, group: ObjectKey) -> list[Node]:
+        """Return the slots that have the group's label, sorted by name."""
+        return list(self.slots.by_index("group", group))
+
+    def claims_of(self, slot: ObjectKey) -> list[NodeClaim]:
+        """Return all claims for the slot, including finished ones."""
+        return list(self.claims.by_index("slot", slot))
+
+    def is_reclaimed(self, slot: ObjectKey) -> bool:
+        """Return whether the slot has a NodeReclaim, or its node has a reclaim request."""
+        if any(True for _ in self.reclaims.by_index("slot", slot)):
+            return True
+        found = self.slots.objects.get(slot)
+        node = self.node(found.spec.kubernetes_node_name) if found else None
+        return (
+            found is not None
+            and pending_reclaim_request(node, found, self.schedules.by_index("slot", slot)) is not None
+        )
+
+    def schedules_of(self, slot: ObjectKey) -> list[ScheduledMachine]:
+        """Return the ScheduledMachines that refer to the slot."""
+        return list(self.schedules.by_index("slot", slot))
+
+    def jobs_of(self, slot: ObjectKey) -> list[Job]:
+        """Return the slot's startup and shutdown Jobs."""
+        return list(self.jobs.by_index("slot", slot))
+
+    def node(self, name: str) -> CoreNode | None:
+        """Return the Kubernetes Node with this name, or None."""
+        return self.nodes.objects.get(ObjectKey("", name)) if name else None
+
+    def slots_of_node(self, node_name: str) -> list[Node]:
+        """Return the slots of a node: first those whose active claim recorded it, then those configured with it."""
+        recorded = (
+            self.slots.objects.get(ObjectKey(c.namespace, c.slot_name)) for c in self.claims.by_index("node", node_name)
+        )
+        found = {key_of(slot): slot for slot in recorded if slot is not None}
+        for slot in self.slots.by_index("node", node_name):
+            found.setdefault(key_of(slot), slot)
+        return list(found.values())
+
+    def _apply_changes(self, changes: Iterable[StoreChange[Any]]) -> None:
+        for before, after in changes:
+            if before is after or (
+                isinstance(before, CoreNode) and after is not None and _is_equivalent_node(before, after)
+            ):
+                continue
+            for obj in (before, after):
+                if obj is not None:
+                    self._bump_revisions(self._affected_groups(obj))
+
+    def _bump_revisions(self, groups: Iterable[ObjectKey]) -> None:
+        for group in groups:
+            self._revisions[group] = next(self._revision_counter)
+
+    def _affected_groups(self, obj: KubeObject) -> set[ObjectKey]:
+        """Return the groups whose view may depend on the object."""
+        if isinstance(obj, Group):
+            return {key_of(obj)}
+        if isinstance(obj, Node):
+            # Two slots with the same node make each other unavailable, even across groups.
+            same_node = self.slots.by_index("node", obj.spec.kubernetes_node_name)
+            return {group for slot in (obj, *same_node) for group in _slot_group(slot)}
+        if isinstance(obj, CoreNode):
+            return {group for slot in self.slots_of_node(obj.name) for group in _slot_group(slot)}
+        related: list[ObjectKey] = []
+        if isinstance(obj, NodeClaim):
+            related = _claim_slot(obj)
+        elif isinstance(obj, NodeReclaim):
+            related = _reclaim_slot(obj)
+        elif isinstance(obj, Job):
+            related = _job_slot(obj)
+        elif isinstance(obj, ScheduledMachine):
+            related = _schedule_slot(obj)
+        slots = (self.slots.objects.get(key) for key in related)
+        return {group for slot in slots if slot is not None for group in _slot_group(slot)}
+
+
+def _is_equivalent_node(before: KubeObject, after: KubeObject) -> bool:
+    """Return whether two versions of a node give the same view. Heartbeats must not invalidate views."""
+    assert isinstance(before, CoreNode)
+    assert isinstance(after, CoreNode)
+    return (
+        before.uid == after.uid
+        and before.spec == after.spec
+        and before.metadata.labels == after.metadata.labels
+        and before.deleting == after.deleting
+        and before.status.capacity == after.status.capacity
+        and before.status.allocatable == after.status.allocatable
+        and _readiness(before) == _readiness(after)
+        and read_reclaim_request(before) == read_reclaim_request(after)
+    )
+
+
+def _readiness(node: CoreNode) -> tuple[str, str]:
+    ready = node.condition("Ready")
+    return (ready.status, ready.reason) if ready else ("", "")
+
+
+def has_taint(node: CoreNode | None, key: str) -> bool:
+    """Return whether the node has a taint with this key."""
+    return node is not None and any(taint.key == key for taint in node.spec.taints)
+
+
+def is_being_deleted_by_autoscaler(node: CoreNode | None) -> bool:
+    """Return whether the autoscaler has tainted the node for deletion."""
+    return has_taint(node, names.TAINT_TO_BE_DELETED)

@@ -1,0 +1,320 @@
+"""Queries on the pool: its groups, the group of a node, and the claim behind a node or instance ID.
+
+See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_autoscaler.claim.names import parse_claim_provider_id
+from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.provider.errors import CallError, ErrorCode
+from homelab_autoscaler.provider.state.index import is_being_deleted_by_autoscaler
+from homelab_autoscaler.provider.state.store import ObjectKey, key_of
+from homelab_autoscaler.provider.state.view import GroupView, build_view, has_own_node, is_unacknowledged_boot_failure
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
+    from homelab_autoscaler.provider.state.index import PoolIndex
+    from homelab_autoscaler.runtime.clock import Clock
+    from homelab_autoscaler.settings import Settings
+
+_MAX_REMOVED_INSTANCE_IDS: Final = 4096
+"""How many IDs of removed instances are still recognised, so that a late request for one does not fail."""
+CREATE_ERROR: Final = "create-error"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeRef:
+    """A node in a request. For an instance without a Node object, the name equals the provider ID."""
+
+    name: str
+    provider_id: str = ""
+    annotations: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def is_fake(self) -> bool:
+        """Whether this is one of the autoscaler's "fake nodes", which represent instances without a Node object."""
+        return self.name == self.provider_id or names.ANNOTATION_FAKE_NODE_REASON in self.annotations
+
+    @property
+    def fake_reason(self) -> str:
+        """Why the autoscaler created the fake node: `unregistered`, `create-error` or ""."""
+        return self.annotations.get(names.ANNOTATION_FAKE_NODE_REASON, "")
+
+    def __str__(self) -> str:
+        return f"instance {self.provider_id or self.name}" if self.is_fake else f"node {self.name} ({self.provider_id})"
+
+
+@dataclass(frozen=True, slots=True)
+class DeletionTarget:
+    """The claim that a request to delete a node refers to.
+
+    Attributes:
+        claim: An active claim to delete, a failed claim to acknowledge, or None if there is nothing to do.
+        reason: An explanation for the log.
+        warning: A message for the user if the machine is unexpectedly kept, otherwise "".
+    """
+
+    claim: NodeClaim | None
+    reason: str
+    warning: str = ""
+
+
+class PoolState:
+    """Answers queries from the index and caches one view per group. Makes no API requests.
+
+    Args:
+        index: The pool's objects.
+        clock: Evaluates conditions that expire.
+        settings: The timeouts of those conditions.
+        namespace: The pool's namespace; group IDs are then group names. With None, all namespaces are served and IDs
+            are `<namespace>/<name>`.
+        windows: Decides whether a scheduled slot's window is open.
+        dry_run: The operator does not power any machine on or off.
+    """
+
+    def __init__(
+        self,
+        index: PoolIndex,
+        clock: Clock,
+        settings: Settings,
+        namespace: str | None,
+        windows: SlotSchedules | None = None,
+        *,
+        dry_run: bool = False,
+    ) -> None:
+        self._dry_run = dry_run
+        self.index = index
+        self.namespace = namespace
+        self._clock = clock
+        self._settings = settings
+        self._windows = windows or SlotSchedules(ScheduleStateCache())
+        self._views: dict[ObjectKey, GroupView] = {}
+        self._slot_by_instance_id: OrderedDict[str, ObjectKey] = OrderedDict()
+
+    def group_id(self, group: ObjectKey) -> str:
+        """Return the ID by which the autoscaler knows the group."""
+        return group.name if self.namespace is not None else f"{group.namespace}/{group.name}"
+
+    def group_key(self, group_id: str) -> ObjectKey:
+        """Return the key for a group ID. The group need not exist."""
+        if self.namespace is not None:
+            return ObjectKey(self.namespace, group_id)
+        namespace, _, name = group_id.partition("/")
+        return ObjectKey(namespace, name)
+
+    def views(self) -> list[GroupView]:
+        """Return the views of all groups, sorted. A group that is being deleted is included while it has instances."""
+        with self.index.lock:
+            self.index.prune_overlay()
+            views = [self._view(group) for _, group in sorted(self.index.groups.objects.items())]
+        return [view for view in views if not view.group.deleting or view.instances]
+
+    def view(self, group_id: str, *, fresh: bool = False) -> GroupView:
+        """Return the view of one group.
+
+        Args:
+            group_id: The autoscaler's ID of the group.
+            fresh: Rebuild the view, so that time-dependent conditions are evaluated again.
+
+        Raises:
+            CallError: NOT_FOUND if the group does not exist.
+        """
+        with self.index.lock:
+            self.index.prune_overlay()
+            group = self.index.groups.objects.get(self.group_key(group_id))
+            if group is None:
+                raise CallError(ErrorCode.NOT_FOUND, f'there is no group "{group_id}" in this pool')
+            return self._view(group, fresh=fresh)
+
+    def refresh(self) -> None:
+        """Drop cached views that have expired or whose group was deleted."""
+        with self.index.lock:
+            self.index.prune_overlay()
+            self.index.prune_deleted_groups()
+            for key in [key for key in self._views if key not in self.index.groups.objects]:
+                del self._views[key]
+            now = self._clock.now()
+            for view in list(self._views.values()):
+                if view.valid_until is not None and now >= view.valid_until:
+                    self._views.pop(view.key, None)
+
+    def group_of(self, ref: NodeRef) -> GroupView | None:
+        """Return the group of a node or instance, or None if the autoscaler should not manage it.
+
+        Reclaimed machines and machines without an active claim have no group. However, a node that the autoscaler is
+        deleting keeps its group until it is gone, because older autoscaler releases crash otherwise.
+        """
+        with self.index.lock:
+            self.index.prune_overlay()
+            slot = self._slot_of_instance(ref) if ref.is_fake else self._slot_of_node(ref.name)
+            if slot is None or (not ref.is_fake and not self._is_managed_by_autoscaler(slot)):
+                return None
+            group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
+            return self._view(group) if group is not None else None
+
+    def resolve_deletion(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
+        """Return the claim that a request to delete this node or instance refers to.
+
+        Raises:
+            CallError: The node belongs to another group, or never belonged to the pool.
+        """
+        with self.index.lock:
+            return self._resolve_instance(view, ref) if ref.is_fake else self._resolve_node(view, ref)
+
+    def has_registered_node(self, claim: NodeClaim) -> bool:
+        """Return whether the claim's machine has a node that is Ready or at least as new as the claim.
+
+        An older node that is not Ready is left over from an earlier boot.
+        """
+        with self.index.lock:
+            slot = self.index.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
+            name = claim.status.node_name or (slot.spec.kubernetes_node_name if slot else "")
+            return claim.phase is ClaimPhase.READY or has_own_node(claim, self.index.node(name))
+
+    # The methods below require the index lock.
+
+    def _view(self, group: Group, *, fresh: bool = False) -> GroupView:
+        key = key_of(group)
+        view = self._views.get(key)
+        if fresh or view is None or view.revision != self.index.revision(key):
+            view = build_view(
+                self.index,
+                group,
+                self.group_id(key),
+                now=self._clock.now(),
+                settings=self._settings,
+                windows=self._windows,
+                dry_run=self._dry_run,
+            )
+            self._views[key] = view
+            self._remember_instance_ids(view)
+        return view
+
+    def _remember_instance_ids(self, view: GroupView) -> None:
+        for instance in view.instances:
+            self._slot_by_instance_id[instance.id] = key_of(instance.slot)
+            self._slot_by_instance_id.move_to_end(instance.id)
+        # The limit is in addition to the current instances, so that a large pool does not evict recently removed IDs.
+        limit = _MAX_REMOVED_INSTANCE_IDS + sum(len(view.instances) for view in self._views.values())
+        while len(self._slot_by_instance_id) > limit:
+            self._slot_by_instance_id.popitem(last=False)
+
+    def _slot_of_node(self, name: str) -> Node | None:
+        slots = self.index.slots_of_node(name)
+        return next((slot for slot in slots if self._owning_claim(slot) is not None), slots[0] if slots else None)
+
+    def _slot_of_instance(self, ref: NodeRef) -> Node | None:
+        instance_id = ref.provider_id or ref.name
+        placeholder = parse_claim_provider_id(instance_id)
+        if placeholder is not None:
+            return self.index.slots.objects.get(ObjectKey(placeholder.namespace, placeholder.slot))
+        for node in self.index.nodes.by_index("provider-id", instance_id):
+            return self._slot_of_node(node.name)
+        remembered = self._slot_by_instance_id.get(instance_id)
+        return self.index.slots.objects.get(remembered) if remembered else None
+
+    def _owning_claim(self, slot: Node) -> NodeClaim | None:
+        return find_owning_claim(self.index.claims_of(key_of(slot)))
+
+    def _is_managed_by_autoscaler(self, slot: Node) -> bool:
+        """Return whether the autoscaler should manage the slot's node."""
+        node = self.index.node(slot.spec.kubernetes_node_name)
+        owner = self._owning_claim(slot)
+        if owner is not None and owner.active and not self.index.is_reclaimed(key_of(slot)):
+            return True
+        if not is_being_deleted_by_autoscaler(node):
+            return False
+        group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
+        return not (slot.keeps_node(group) and observed_power(node) is PowerState.OFF)
+
+    def _resolve_instance(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
+        instance_id = ref.provider_id or ref.name
+        placeholder = parse_claim_provider_id(instance_id)
+        if placeholder is not None and self._serves_namespace(placeholder.namespace):
+            slot = self.index.slots.objects.get(ObjectKey(placeholder.namespace, placeholder.slot))
+            if slot is not None:
+                self._check_group(view, slot, ref)
+            claims = self.index.claims_of(ObjectKey(placeholder.namespace, placeholder.slot))
+            claim = next((claim for claim in claims if claim.uid == placeholder.claim_uid), None)
+            if claim is not None and (warning := self._describe_id_mismatch(claim, instance_id)):
+                return DeletionTarget(None, "the claim's node has another provider ID", warning)
+            if claim is not None and (claim.active or is_unacknowledged_boot_failure(claim)):
+                return DeletionTarget(claim, "the ID is the claim's placeholder")
+            if ref.fake_reason == CREATE_ERROR or instance_id not in view.by_id:
+                return DeletionTarget(None, "the claim has finished")
+        if instance_id in view.by_id:
+            return DeletionTarget(view.by_id[instance_id].claim, "the claim has this instance ID")
+        slot = self._slot_of_instance(ref)
+        if slot is None:
+            raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} is none of this pool')
+        self._check_group(view, slot, ref)
+        return DeletionTarget(None, "no claim has this instance ID any more")
+
+    def _describe_id_mismatch(self, claim: NodeClaim, instance_id: str) -> str:
+        """Return a warning if the claim's node has registered under a different ID, otherwise "".
+
+        This happens when the node has no provider ID or shares it with another node. The autoscaler then considers the
+        instance unregistered and deletes it without a drain, although the machine may be running pods.
+        """
+        slot = self.index.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
+        node = self.index.node(claim.status.node_name or (slot.spec.kubernetes_node_name if slot else ""))
+        if (
+            not claim.active
+            or node is None
+            or not self.has_registered_node(claim)
+            or node.spec.provider_id == instance_id
+        ):
+            return ""
+        provider_id = node.spec.provider_id
+        others = sorted(
+            other.name for other in self.index.nodes.by_index("provider-id", provider_id) if other.name != node.name
+        )
+        if others:
+            detail = f'under the providerID "{provider_id}", which node {", ".join(others[:3])} has too'
+        else:
+            detail = f'under the providerID "{provider_id}"' if provider_id else "without a providerID"
+        return (
+            f"instance {instance_id} was to be removed as one that never registered, but slot {claim.slot_name}'s "
+            f"node {node.name} is registered, {detail}: nothing was done"
+        )
+
+    def _resolve_node(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
+        slot = self._slot_of_node(ref.name)
+        if slot is None:
+            raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} is none of this pool')
+        self._check_group(view, slot, ref)
+        owner = self._owning_claim(slot)
+        if self.index.is_reclaimed(key_of(slot)):
+            return DeletionTarget(None, "the machine is reclaimed")
+        if owner is None or not owner.active:
+            return DeletionTarget(None, "the machine has no active claim")
+        placeholder = parse_claim_provider_id(ref.provider_id)
+        if (
+            placeholder is not None
+            and placeholder.claim_uid != owner.uid
+            and not (owner.phase is ClaimPhase.READY or has_own_node(owner, self.index.node(ref.name)))
+        ):
+            return DeletionTarget(None, "the node is left over from an earlier boot")
+        return DeletionTarget(owner, "the node belongs to the claim")
+
+    def _serves_namespace(self, namespace: str) -> bool:
+        return self.namespace is None or namespace == self.namespace
+
+    def _check_group(self, view: GroupView, slot: Node, ref: NodeRef) -> None:
+        group = ObjectKey(slot.namespace, slot.group)
+        if group != view.key:
+            where = f'group "{self.group_id(group)}"' if slot.group else "no group"
+            raise CallError(
+                ErrorCode.INVALID_ARGUMENT, f'group "{view.id}": {ref} is slot "{slot.name}", which belongs to {where}'
+            )

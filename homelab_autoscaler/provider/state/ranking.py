@@ -1,0 +1,74 @@
+"""The order in which free slots are claimed, and the times at which that order or a slot's availability changes.
+
+See docs/design/provider.md.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from decimal import Decimal, InvalidOperation
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
+from homelab_autoscaler.slot.lock import read_lock
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.settings import Settings
+
+_NEVER: Final = datetime.min.replace(tzinfo=UTC)
+
+
+def slot_rank(facts: AvailabilityInput, now: datetime, settings: Settings) -> tuple[bool, Decimal, datetime, str]:
+    """Return the sort key of a free slot: cheapest first, then least recently used.
+
+    Slots that are locked or whose old Node object is being deleted come last. They can be claimed, but their startup
+    has to wait and may miss its deadline.
+    """
+    slot = facts.slot
+    last_claim = slot.status.last_claim
+    last_used = (last_claim.finished_at or last_claim.requested_at) if last_claim else None
+    must_wait = locked_until(slot, now, settings) is not None or (facts.node is not None and facts.node.deleting)
+    return (must_wait, hourly_rate(slot), last_used or _NEVER, slot.name)
+
+
+def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | None:
+    """Return when the slot's lock expires, regardless of its holder, or None if the slot is not locked."""
+    lock = read_lock(slot)
+    until = lock.expires_at(now, settings.lock_timeout, settings.lock_hold_limit) if lock else None
+    return until if until is not None and now < until else None
+
+
+def lock_expiry_times(slots: Sequence[Node], now: datetime, settings: Settings) -> list[datetime]:
+    """Return the expiry times of the locks on these slots. The ranking changes at those times."""
+    return [until for slot in slots if (until := locked_until(slot, now, settings)) is not None]
+
+
+def hourly_rate(slot: Node) -> Decimal:
+    """Return the slot's `pricing.hourlyRate`, or 0 if it is missing or invalid."""
+    return _parse_rate(slot.spec.pricing.hourly_rate if slot.spec.pricing else "0")
+
+
+def pod_rate(slot: Node) -> Decimal:
+    """Return the slot's `pricing.podRate`, or 0 if it is missing or invalid."""
+    return _parse_rate(slot.spec.pricing.pod_rate if slot.spec.pricing else "0")
+
+
+def _parse_rate(text: str) -> Decimal:
+    try:
+        value = Decimal(text)
+    except InvalidOperation:
+        return Decimal(0)
+    return value if value.is_finite() and value >= 0 else Decimal(0)
+
+
+def available_again_at(slot: Node, now: datetime, settings: Settings) -> datetime | None:
+    """Return when a slot that used up its boot attempts becomes available again.
+
+    Return None if it has attempts left, or if only a user can reset it.
+    """
+    last = slot.status.last_claim
+    return exhausted_until(last, settings) if is_exhausted(last, now, settings) else None

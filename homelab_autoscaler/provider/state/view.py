@@ -1,0 +1,298 @@
+"""An immutable view of one group as Cluster Autoscaler sees it: sizes, instances and free slots.
+
+Sizes are derived from claims, never from the status of slots. See docs/design/provider.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, PowerState, Reason
+from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.provider.state.ranking import available_again_at, lock_expiry_times, slot_rank
+from homelab_autoscaler.provider.state.store import ObjectKey, key_of
+from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
+    from homelab_autoscaler.provider.state.index import PoolIndex
+    from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.freeze import ActiveFreeze
+
+from homelab_api import names
+
+BOOT_FAILURE_REASONS: Final = STARTUP_FAILURE_REASONS | {
+    Reason.ATTEMPT_LIMIT_EXCEEDED,
+    Reason.INVALID_SLOT,
+    Reason.SLOT_LOCKED,
+}
+"""Reasons that mean the machine failed to boot. They are reported so that the autoscaler tries another group."""
+
+
+class InstanceState(IntEnum):
+    """The state of an instance. The values match the protobuf enum."""
+
+    RUNNING = 1
+    CREATING = 2
+    DELETING = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Instance:
+    """One machine as the autoscaler sees it.
+
+    Attributes:
+        id: The provider ID of its node, or the claim's placeholder ID.
+        state: RUNNING once the claim is ready, DELETING once the claim is being deleted.
+        claim: The claim that this instance represents.
+        slot: The claim's slot.
+        error: Error code and message if the boot failed.
+    """
+
+    id: str
+    state: InstanceState
+    claim: NodeClaim
+    slot: Node
+    error: tuple[str, str] | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class GroupView:
+    """Everything that the provider reports about one group.
+
+    Attributes:
+        group: The Group.
+        id: The autoscaler's ID of the group.
+        revision: The index revision that this view was built from.
+        slots: The group's slots, sorted by name.
+        owning_claims: The owning claim of each slot, by slot name.
+        target: The number of requested machines. It never exceeds the number of slots.
+        instances: Active claims and unacknowledged failed boots.
+        by_id: The instances by ID.
+        free: The slots that can be claimed now, in order of preference.
+        unavailable: By slot name, why each remaining unrequested slot cannot be claimed.
+        valid_until: When `free` may change without a watch event, or None.
+        freeze: The freeze or dry run that currently stops power operations, if any.
+    """
+
+    group: Group
+    id: str
+    revision: int
+    slots: Sequence[Node]
+    owning_claims: Mapping[str, NodeClaim]
+    target: int
+    instances: Sequence[Instance]
+    by_id: Mapping[str, Instance]
+    free: Sequence[Node]
+    unavailable: Mapping[str, str]
+    valid_until: datetime | None
+    freeze: ActiveFreeze | None = None
+
+    @property
+    def key(self) -> ObjectKey:
+        """The group's namespace and name."""
+        return key_of(self.group)
+
+    @property
+    def max_size(self) -> int:
+        """The size that the group can currently reach, at most `spec.maxSize`.
+
+        During a freeze it equals the target size. The autoscaler then requests nothing, drains nothing and does not
+        give up on a pending request.
+        """
+        if _freeze_message(self.freeze):
+            return self.target
+        reachable = self.target + (0 if self.group.deleting else len(self.free))
+        limit = self.group.spec.max_size
+        return reachable if limit is None else max(min(limit, reachable), 0)
+
+    @property
+    def min_size(self) -> int:
+        """`spec.minSize`, capped at `max_size`.
+
+        During a freeze it equals the target size. In a dry run it is the number of ready machines: they cannot be
+        powered off, but pending requests can still be cancelled.
+        """
+        if _freeze_message(self.freeze):
+            return self.target
+        if self.freeze is not None:
+            return sum(i.claim.wants_machine and i.claim.phase is ClaimPhase.READY for i in self.instances)
+        return max(0, min(self.group.spec.min_size, self.max_size))
+
+    def describe(self) -> str:
+        """Return a one-line summary for the autoscaler's debug output."""
+        return (
+            f"{len(self.slots)} slots, {self.target} wanted, {len(self.free)} free"
+            + (f"; not free: {self.describe_unavailable()}" if self.unavailable else "")
+            + ("; being deleted" if self.group.deleting else "")
+            + (f"; {self.freeze.message}" if self.freeze is not None else "")
+        )
+
+    def describe_unavailable(self, limit: int = 5) -> str:
+        """Return the reasons why slots cannot be claimed, for the first `limit` slots."""
+        reasons = [f"{slot}: {reason}" for slot, reason in self.unavailable.items()]
+        more = len(reasons) - limit
+        return "; ".join(reasons[:limit]) + (f"; and {more} more" if more > 0 else "")
+
+
+def build_view(
+    index: PoolIndex,
+    group: Group,
+    group_id: str,
+    *,
+    now: datetime,
+    settings: Settings,
+    windows: SlotSchedules,
+    dry_run: bool = False,
+) -> GroupView:
+    """Build the view of one group, in time proportional to its own slots. The caller must hold the index lock."""
+    current_freeze = find_active_freeze(group, now, dry_run=dry_run)
+    slots = index.slots_of(key_of(group))
+    owning_claims: dict[str, NodeClaim] = {}
+    unavailable: dict[str, str] = {}
+    free: list[AvailabilityInput] = []
+    change_times = [current_freeze.until] if current_freeze is not None and current_freeze.until is not None else []
+    active: list[tuple[Node, NodeClaim]] = []
+    failed: list[tuple[Node, NodeClaim]] = []
+    for slot in slots:
+        claims = index.claims_of(key_of(slot))
+        owner = find_owning_claim(claims)
+        if owner is not None:
+            owning_claims[slot.name] = owner
+        active.extend((slot, claim) for claim in claims if claim.active)
+        failed.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
+        facts = availability_input(index, slot, claims)
+        schedules = index.schedules_of(key_of(slot))
+        reason = _unavailable_reason(facts, schedules, now, settings, windows) or _freeze_message(current_freeze)
+        change_times.extend(at for at in (windows.next_change_at(schedules, now),) if at is not None)
+        if reason is None:
+            free.append(facts)
+        elif not any(claim.wants_machine for claim in claims):
+            unavailable[slot.name] = reason
+            available_at = available_again_at(slot, now, settings)
+            if available_at is not None:
+                change_times.append(available_at)
+    instances: dict[str, Instance] = {}
+    for slot, claim in active:
+        instance_id = _instance_id(index, slot, claim)
+        if instance_id in instances:  # Two slots name the same node, or one slot has two claims.
+            instance_id = claim_provider_id(claim)
+        instances[instance_id] = Instance(instance_id, _instance_state(claim), claim, slot)
+    for slot, claim in failed:
+        instance_id = claim_provider_id(claim)
+        if instance_id not in instances:
+            error = (str(claim.status.reason), _failure_text(slot, claim))
+            instances[instance_id] = Instance(instance_id, InstanceState.CREATING, claim, slot, error)
+    return GroupView(
+        group=group,
+        id=group_id,
+        revision=index.revision(key_of(group)),
+        slots=slots,
+        owning_claims=owning_claims,
+        # Count slots, not claims. If a slot has two claims, one of them is about to be superseded.
+        target=len({claim.slot_name for _, claim in active if claim.wants_machine}),
+        instances=list(instances.values()),
+        by_id=instances,
+        free=[facts.slot for facts in sorted(free, key=lambda facts: slot_rank(facts, now, settings))],
+        unavailable=unavailable,
+        valid_until=min(
+            [*change_times, *lock_expiry_times([facts.slot for facts in free], now, settings)], default=None
+        ),
+        freeze=current_freeze,
+    )
+
+
+def _unavailable_reason(
+    facts: AvailabilityInput,
+    schedules: Sequence[ScheduledMachine],
+    now: datetime,
+    settings: Settings,
+    windows: SlotSchedules,
+) -> str | None:
+    """Return the first reason why the slot cannot be claimed, or None if it is free."""
+    for obstacle in find_obstacles(facts, now, settings):
+        return obstacle.message
+    closed = windows.closed_reason(schedules, now)
+    return closed.message if closed is not None else None
+
+
+def _freeze_message(current_freeze: ActiveFreeze | None) -> str | None:
+    """Return the freeze message, or None if the group is not frozen. A dry run still accepts claims."""
+    return None if current_freeze is None or current_freeze.cause is FreezeCause.DRY_RUN else current_freeze.message
+
+
+def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]) -> AvailabilityInput:
+    """Collect the inputs of the slot's availability check."""
+    key = key_of(slot)
+    node_name = slot.spec.kubernetes_node_name
+    same_node = [other.name for other in index.slots.by_index("node", node_name) if key_of(other) != key]
+    return AvailabilityInput(
+        slot, claims, index.jobs_of(key), index.node(node_name), index.is_reclaimed(key), same_node
+    )
+
+
+def is_unacknowledged_boot_failure(claim: NodeClaim) -> bool:
+    """Return whether the claim's boot failed and the autoscaler has not acknowledged that yet."""
+    return (
+        claim.phase is ClaimPhase.FAILED
+        and claim.status.reason in BOOT_FAILURE_REASONS
+        and names.ANNOTATION_ACKNOWLEDGED not in claim.metadata.annotations
+    )
+
+
+def _instance_state(claim: NodeClaim) -> InstanceState:
+    if claim.deleting:
+        return InstanceState.DELETING
+    return InstanceState.RUNNING if claim.phase is ClaimPhase.READY else InstanceState.CREATING
+
+
+def _instance_id(index: PoolIndex, slot: Node, claim: NodeClaim) -> str:
+    """Return the node's provider ID, or a placeholder until there is one. The autoscaler compares IDs exactly.
+
+    A node left over from an earlier boot is ignored. It will be deleted, so using its ID would make the instance ID
+    change in the middle of the boot.
+    """
+    node = index.node(claim.status.node_name or slot.spec.kubernetes_node_name)
+    if node is None or not node.spec.provider_id or not is_node_of_current_boot(claim, node):
+        return claim_provider_id(claim)
+    return node.spec.provider_id
+
+
+def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the node belongs to this claim: the claim is ready, or its boot registered the node.
+
+    Before the boot starts, an older node does not count even if it is Ready. A node stays Ready for a while after its
+    machine powers off.
+    """
+    if claim.phase is ClaimPhase.READY:
+        return True
+    is_waiting = claim.phase in {None, ClaimPhase.PENDING} and claim.spec.call is not Call.ADOPT
+    return is_registered_since_claim(claim, node) if is_waiting else has_own_node(claim, node)
+
+
+def has_own_node(claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the node registered after the claim was created, or is running."""
+    return is_registered_since_claim(claim, node) or observed_power(node) is PowerState.ON
+
+
+def is_registered_since_claim(claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the node is at least as new as the claim. Return True if either has no creation time."""
+    if node is None:
+        return False
+    since, created = claim.metadata.creation_timestamp, node.metadata.creation_timestamp
+    return since is None or created is None or created >= since
+
+
+def _failure_text(slot: Node, claim: NodeClaim) -> str:
+    detail = f": {claim.status.message}" if claim.status.message else ""
+    return f"slot {slot.name}, claim {claim.name}: {claim.status.reason}{detail}"

@@ -1,0 +1,327 @@
+"""A minimal Kubernetes API client for the agent, built on the standard library.
+
+It authenticates with the pod's ServiceAccount, or with a kubeconfig for local testing.
+"""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import os
+import socket
+import ssl
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlsplit
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+
+_SERVICE_ACCOUNT_DIR: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+
+
+class ServerConfigError(Exception):
+    """No usable API server is configured. The message explains the fix."""
+
+
+def _no_token() -> str | None:
+    return None
+
+
+@dataclass(frozen=True, slots=True)
+class ServerConfig:
+    """The address and credentials of an API server.
+
+    Attributes:
+        prefix: Prefix for all request paths.
+        tls: The TLS context, or None for plain HTTP.
+        token: Returns the bearer token. It is called for each request, because the kubelet rotates the token.
+        namespace: The namespace of the pod or of the kubeconfig context.
+    """
+
+    host: str
+    port: int
+    prefix: str = ""
+    tls: ssl.SSLContext | None = field(default=None, repr=False)
+    token: Callable[[], str | None] = field(default=_no_token, repr=False)
+    namespace: str | None = None
+
+
+def load_server_config(
+    kubeconfig: str | None = None,
+    context: str | None = None,
+    environ: Mapping[str, str] | None = None,
+    service_account_dir: Path = _SERVICE_ACCOUNT_DIR,
+) -> ServerConfig:
+    """Load the API server settings from `kubeconfig`, the pod's ServiceAccount or $KUBECONFIG, in that order.
+
+    Raises:
+        ServerConfigError: None of them is available, or the selected one is invalid.
+    """
+    environ = os.environ if environ is None else environ
+    host = environ.get("KUBERNETES_SERVICE_HOST")
+    try:
+        if not kubeconfig and host:
+            return _load_in_cluster(host, int(environ.get("KUBERNETES_SERVICE_PORT", "443")), service_account_dir)
+        path = kubeconfig or environ.get("KUBECONFIG")
+        if not path:
+            raise ServerConfigError("no API server is named: run in a pod, or give --kubeconfig")
+        return _load_kubeconfig(Path(path), context)
+    except OSError as error:
+        raise ServerConfigError(f"{error.filename}: {error.strerror}") from error
+    except ValueError as error:
+        raise ServerConfigError(str(error)) from error
+
+
+def _load_in_cluster(host: str, port: int, service_account_dir: Path) -> ServerConfig:
+    token = service_account_dir / "token"
+    return ServerConfig(
+        host=host,
+        port=port,
+        tls=_tls_context(cafile=str(service_account_dir / "ca.crt")),
+        token=lambda: token.read_text(encoding="ascii").strip(),
+        namespace=(service_account_dir / "namespace").read_text(encoding="ascii").strip(),
+    )
+
+
+def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
+    import yaml  # noqa: PLC0415 - not needed in a pod, and it costs memory
+
+    try:
+        content: dict[str, Any] = yaml.safe_load(path.read_text(encoding="utf-8")) or {}
+    except yaml.YAMLError as error:
+        raise ServerConfigError(f"{path} is no YAML: {error}") from error
+    context = _find_entry(content, "context", context_name or content.get("current-context"), path)
+    cluster = _find_entry(content, "cluster", context.get("cluster"), path)
+    user = _find_entry(content, "user", context.get("user"), path) if context.get("user") else {}
+    for entry, keys in ((user, ("exec", "auth-provider", "username")), (cluster, ("proxy-url",))):
+        for key in keys:
+            if entry.get(key):
+                raise ServerConfigError(f"{path} uses {key}, which the agent does not know: give it one with a token")
+    url = urlsplit(str(cluster.get("server")))
+    if url.scheme not in {"http", "https"} or not url.hostname:
+        raise ServerConfigError(f"{path} names no server: {cluster.get('server')}")
+    secure = url.scheme == "https"
+    return ServerConfig(
+        host=url.hostname,
+        port=url.port or (443 if secure else 80),
+        prefix=url.path.rstrip("/"),
+        tls=_kubeconfig_tls(cluster, user, path.parent) if secure else None,
+        token=_token_source(user, path.parent),
+        namespace=context.get("namespace"),
+    )
+
+
+def _find_entry(content: dict[str, Any], kind: str, name: str | None, path: Path) -> dict[str, Any]:
+    for entry in content.get(f"{kind}s") or []:
+        if entry.get("name") == name:
+            settings: dict[str, Any] = entry.get(kind) or {}
+            return settings
+    raise ServerConfigError(f"{path} has no {kind} {name}")
+
+
+def _token_source(user: dict[str, Any], folder: Path) -> Callable[[], str | None]:
+    if user.get("tokenFile"):
+        file = folder / user["tokenFile"]
+        return lambda: file.read_text(encoding="ascii").strip()
+    return lambda: user.get("token")
+
+
+def _kubeconfig_tls(cluster: dict[str, Any], user: dict[str, Any], folder: Path) -> ssl.SSLContext:
+    ca_data = _data_or_file(cluster, "certificate-authority", folder)
+    tls = _tls_context(cadata=ca_data.decode()) if ca_data else _tls_context()
+    if cluster.get("insecure-skip-tls-verify"):
+        tls.check_hostname = False
+        tls.verify_mode = ssl.CERT_NONE
+    certificate, key = (_data_or_file(user, name, folder) for name in ("client-certificate", "client-key"))
+    if certificate and key:
+        # The ssl module only loads client certificates from files. An in-memory file keeps the key off the disk.
+        file = os.memfd_create("client", os.MFD_CLOEXEC)
+        try:
+            os.write(file, certificate + b"\n" + key)
+            tls.load_cert_chain(f"/proc/self/fd/{file}")
+        finally:
+            os.close(file)
+    return tls
+
+
+def _data_or_file(entry: dict[str, Any], key: str, folder: Path) -> bytes | None:
+    """Return the value of `<key>-data` or the content of the file that `<key>` names, or None."""
+    if entry.get(f"{key}-data"):
+        return base64.b64decode(entry[f"{key}-data"])
+    return (folder / entry[key]).read_bytes() if entry.get(key) else None
+
+
+def _tls_context(cafile: str | None = None, cadata: str | None = None) -> ssl.SSLContext:
+    tls = ssl.create_default_context(cafile=cafile, cadata=cadata)
+    # Python 3.13 enables strict checks by default, which reject the CA certificates of some clusters.
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return tls
+
+
+_REQUEST_TIMEOUT: Final = 5.0
+"""Request timeout in seconds."""
+_WATCH_TIMEOUT: Final = 240
+"""Seconds after which the API server closes a watch."""
+_USER_AGENT: Final = "homelab-autoscaler-agent"
+
+
+class AgentApiError(Exception):
+    """A request to the API server failed.
+
+    Attributes:
+        status: The HTTP status code, or 0 if there was no valid response.
+    """
+
+    def __init__(self, status: int, message: str) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class AgentClient:
+    """Sends requests over one persistent connection. Use one client per thread."""
+
+    def __init__(self, server: ServerConfig) -> None:
+        self._server = server
+        self._connection: http.client.HTTPConnection | None = None
+        self._watch_socket: socket.socket | None = None
+        self._watch_stopped = False
+
+    def get(self, path: str) -> dict[str, Any]:
+        """Get an object or a list.
+
+        Raises:
+            AgentApiError: The request failed.
+        """
+        return self._request("GET", path, None, None)
+
+    def patch(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        """Apply a merge patch. The patch must be idempotent, because it is resent if the connection breaks.
+
+        Raises:
+            AgentApiError: The request was denied, or its result is unknown.
+        """
+        return self._request("PATCH", path, body, "application/merge-patch+json")
+
+    def create(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        """Create an object.
+
+        Raises:
+            AgentApiError: The request was denied, or its result is unknown.
+        """
+        return self._request("POST", path, body, "application/json")
+
+    def watch(self, path: str, query: str) -> Iterator[dict[str, Any]]:
+        """Yield watch events until the API server closes the watch.
+
+        Raises:
+            AgentApiError: The request was denied or the connection broke.
+        """
+        try:
+            connection = self._connect(_WATCH_TIMEOUT + _REQUEST_TIMEOUT)
+        except OSError as error:
+            raise AgentApiError(0, f"{self._server.host}:{self._server.port} does not answer: {error}") from error
+        response = None
+        self._watch_socket = connection.sock
+        try:
+            if self._watch_stopped:
+                return
+            target = f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds={_WATCH_TIMEOUT}&{query}"
+            response = self._send(connection, "GET", target, None, None)
+            if response.status != http.client.OK:
+                _parse_response(response)
+            for line in response:
+                yield json.loads(line)
+        except (OSError, http.client.HTTPException, ValueError) as error:
+            raise AgentApiError(0, f"the watch broke: {error!r}") from error
+        finally:
+            self._watch_socket = None
+            if response is not None:
+                response.close()
+            connection.close()
+
+    def stop_watch(self) -> None:
+        """Interrupt the watch that runs in another thread and prevent new watches."""
+        self._watch_stopped = True
+        watch_socket = self._watch_socket
+        if watch_socket is not None:
+            with suppress(OSError):
+                # Bypass the TLS layer, which the other thread is reading from.
+                socket.socket.shutdown(watch_socket, socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        """Close the connection. The next request opens a new one."""
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+    def _request(self, method: str, path: str, body: dict[str, Any] | None, content_type: str | None) -> dict[str, Any]:
+        reused_connection = self._connection is not None
+        try:
+            return self._request_once(method, path, body, content_type)
+        except AgentApiError as error:
+            if error.status or not reused_connection:
+                raise
+        # Retry once, because the server may have closed the idle connection.
+        return self._request_once(method, path, body, content_type)
+
+    def _request_once(
+        self, method: str, path: str, body: dict[str, Any] | None, content_type: str | None
+    ) -> dict[str, Any]:
+        try:
+            if self._connection is None:
+                self._connection = self._connect(_REQUEST_TIMEOUT)
+            return _parse_response(self._send(self._connection, method, path, body, content_type))
+        except (OSError, http.client.HTTPException, ValueError) as error:
+            self.close()
+            raise AgentApiError(
+                0, f"{self._server.host}:{self._server.port} does not answer: {str(error) or repr(error)}"
+            ) from error
+
+    def _connect(self, timeout: float) -> http.client.HTTPConnection:
+        server = self._server
+        connection = (
+            http.client.HTTPSConnection(server.host, server.port, timeout=timeout, context=server.tls)
+            if server.tls
+            else http.client.HTTPConnection(server.host, server.port, timeout=timeout)
+        )
+        connection.connect()
+        # Use TCP keepalive to detect a dead server within 30 seconds.
+        for option, seconds in ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 3)):
+            with suppress(OSError):
+                connection.sock.setsockopt(socket.IPPROTO_TCP, option, seconds)
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        return connection
+
+    def _send(
+        self,
+        connection: http.client.HTTPConnection,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None,
+        content_type: str | None,
+    ) -> http.client.HTTPResponse:
+        headers = {"Accept": "application/json", "User-Agent": _USER_AGENT}
+        if content_type:
+            headers["Content-Type"] = content_type
+        token = self._server.token()
+        if token:
+            headers["Authorization"] = f"Bearer {token}"
+        data = None if body is None else json.dumps(body).encode()
+        connection.request(method, self._server.prefix + path, data, headers)
+        return connection.getresponse()
+
+
+def _parse_response(response: http.client.HTTPResponse) -> dict[str, Any]:
+    data = response.read()
+    if response.status >= http.client.BAD_REQUEST:
+        try:
+            message = json.loads(data)["message"]
+        except (ValueError, KeyError, TypeError):
+            message = response.reason
+        raise AgentApiError(response.status, f"{response.status}: {message}")
+    body: dict[str, Any] = json.loads(data)
+    return body

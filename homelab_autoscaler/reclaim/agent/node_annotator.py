@@ -1,0 +1,182 @@
+"""Requests a reclaim by annotating the agent's node, then waits until the manager has handled the request.
+
+A pending request survives an API outage of any length, even if the matching process exits in the meantime. Its
+timestamp is the time of the match, so a patch that is retried after a lost response is still the same request to the
+manager.
+
+All intervals use the monotonic clock. The wall clock may be wrong and is only used for timestamps.
+"""
+
+from __future__ import annotations
+
+import logging
+import random
+import threading
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from homelab_api import names
+from homelab_autoscaler.reclaim.agent.client import AgentApiError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
+
+    from homelab_autoscaler.reclaim.agent.client import AgentClient
+    from homelab_autoscaler.reclaim.agent.config import ConfigStore
+    from homelab_autoscaler.reclaim.agent.node_events import NodeEventQueue
+    from homelab_autoscaler.reclaim.agent.procfs import Process
+
+_LOG: Final = logging.getLogger("agent")
+REQUEST_INTERVAL: Final = 10.0
+"""Minimum seconds between two requests. Also the poll interval while a request is on the node."""
+_IDLE_POLL_INTERVAL: Final = 60.0
+"""Seconds between reads of the node while there is no request. They keep the connection open for the next one."""
+_MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0
+
+
+@dataclass(frozen=True, slots=True)
+class _PendingRequest:
+    process: Process
+    timestamp: str
+
+
+class NodeAnnotator:
+    """Writes reclaim requests to one node.
+
+    Args:
+        node: Name of the node.
+        machine_id: The host's machine ID. Requests are only written if the node reports the same ID.
+        monotonic: Returns monotonic time in seconds.
+        now: Returns the machine's wall-clock time.
+        resume: Called to resume watching processes after a request was handled or dropped.
+    """
+
+    def __init__(
+        self,
+        api: AgentClient,
+        *,
+        node: str,
+        machine_id: str,
+        config_store: ConfigStore,
+        node_events: NodeEventQueue,
+        monotonic: Callable[[], float],
+        now: Callable[[], datetime],
+        resume: Callable[[], None],
+    ) -> None:
+        self._api = api
+        self._path = f"/api/v1/nodes/{node}"
+        self._node = node
+        self._machine_id = machine_id
+        self._config_store = config_store
+        self._node_events = node_events
+        self._monotonic = monotonic
+        self._now = now
+        self._resume = resume
+        self._wakeup = threading.Event()
+        self._pending: _PendingRequest | None = None
+        self._annotated_uid: str | None = None
+        self._last_request_at = -REQUEST_INTERVAL + monotonic()
+        self._backoff = _MIN_BACKOFF
+        self.requests_written = 0
+        """Number of requests written so far."""
+
+    @property
+    def has_open_request(self) -> bool:
+        """Whether the node has a reclaim request that the manager has not cleared yet."""
+        return self._annotated_uid is not None
+
+    def request_reclaim(self, process: Process) -> None:
+        """Queue a reclaim request for a matching process, unless there is one already. Thread-safe."""
+        if self._annotated_uid is None and self._pending is None:
+            self._pending = _PendingRequest(process, _format_timestamp(self._now()))
+        self._wakeup.set()
+
+    def run(self, stop: threading.Event) -> None:
+        """Process requests until `stop` is set."""
+        while not stop.is_set():
+            self._wakeup.clear()
+            self._wakeup.wait(self.step())
+        self._api.close()
+
+    def wake(self) -> None:
+        """Wake up `run`, for example so that it notices its stop event."""
+        self._wakeup.set()
+
+    def step(self) -> float:
+        """Read the node and write the pending request, if there is one.
+
+        Returns:
+            Seconds until the next call is due, unless a new request arrives first.
+        """
+        cooldown = self._last_request_at + REQUEST_INTERVAL - self._monotonic()
+        if self._pending is not None and self._annotated_uid is None and cooldown > 0:
+            return cooldown
+        try:
+            delay = self._sync()
+        except AgentApiError as error:
+            return self._back_off(error)
+        if self._backoff > _MIN_BACKOFF:
+            _LOG.info("the API server is reachable again")
+        self._backoff = _MIN_BACKOFF
+        return delay
+
+    def _sync(self) -> float:
+        node = self._api.get(self._path)
+        uid = node["metadata"]["uid"]
+        if (node["metadata"].get("annotations") or {}).get(names.ANNOTATION_RECLAIM_REQUESTED) == "true":
+            if self._annotated_uid != uid:
+                _LOG.info("node %s has a reclaim request", self._node)
+            self._annotated_uid, self._pending = uid, None
+        elif self._annotated_uid is not None:
+            _LOG.info("the reclaim request on node %s was handled", self._node)
+            self._annotated_uid = None
+            self._resume()
+        elif self._pending is not None and self._write_request(node, self._pending):
+            self._annotated_uid, self._pending = uid, None
+        self._node_events.flush(self._api, node, _format_timestamp(self._now()))
+        return REQUEST_INTERVAL if self._annotated_uid is not None else _IDLE_POLL_INTERVAL
+
+    def _write_request(self, node: dict[str, Any], pending: _PendingRequest) -> bool:
+        """Write the request if the node is this machine and the process still matches. Return True if written."""
+        reported_id = str(((node.get("status") or {}).get("nodeInfo") or {}).get("machineID") or "").strip()
+        if reported_id != self._machine_id:
+            text = (
+                f"the agent runs on machine {self._machine_id}, but node {self._node} is machine {reported_id or '?'}"
+            )
+            self._node_events.add("ReclaimAgentElsewhere", f"{text}: nothing is asked for")
+            return False
+        pattern = self._config_store.refresh(self._api).match(pending.process)
+        if pattern is None:
+            _LOG.info("%s no longer matches any pattern", _describe(pending.process))
+            self._pending = None
+            self._resume()
+            return False
+        annotations = {
+            names.ANNOTATION_RECLAIM_REQUESTED: "true",
+            names.ANNOTATION_RECLAIM_REASON: f"process-match: {pattern}",
+            names.ANNOTATION_RECLAIM_REQUESTED_AT: pending.timestamp,
+        }
+        # The UID makes the patch fail if the node was recreated, so that the new node is checked first.
+        self._api.patch(self._path, {"metadata": {"uid": node["metadata"]["uid"], "annotations": annotations}})
+        self._last_request_at = self._monotonic()
+        self.requests_written += 1
+        _LOG.info("requested a reclaim of this machine: %s matches %r", _describe(pending.process), pattern)
+        return True
+
+    def _back_off(self, error: AgentApiError) -> float:
+        if self._backoff == _MIN_BACKOFF:
+            suffix = "; the request is kept" if self._pending else ""
+            _LOG.warning("cannot read or update node %s%s: %s", self._node, suffix, error)
+        delay = self._backoff
+        self._backoff = min(delay * 2, _MAX_BACKOFF)
+        return delay * random.uniform(0.75, 1.0)  # noqa: S311 - jitter, so that agents do not retry in sync
+
+
+def _describe(process: Process) -> str:
+    return f"{process.comm.decode(errors='replace')} (pid {process.pid})"
+
+
+def _format_timestamp(time: datetime) -> str:
+    """Format a time as RFC 3339 with microseconds, which keep two requests of one machine distinct."""
+    return time.strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -1,0 +1,97 @@
+"""Separates the owner's processes from those of the cluster, which must never trigger a reclaim.
+
+A tenant can choose the names of its processes, and its volume paths appear in the command lines of the kubelet's
+helpers. Processes of pods, the kubelet and the container runtime are therefore ignored. A container that the owner
+starts runs below a runtime shim and does count.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Final
+
+from homelab_autoscaler.reclaim.agent.procfs import read_cgroup, read_process, read_stat
+
+_POD_CGROUP: Final = re.compile(
+    rb"kubepods|/cri-containerd-|/crio-|/k8s\.io/|[/-]pod[0-9a-f]{8}[-_]?[0-9a-f]{4}[-_]?[0-9a-f]{4}"
+)
+"""Matches pod cgroups with any cgroup driver. Seen from the agent's pod, a path can start at the other pod's name."""
+_DAEMONS: Final = re.compile(rb"kubelet|kubelite|k0s|k3s(-.*)?|rke2(-.*)?|containerd|dockerd|cri-dockerd|crio")
+_SHIMS: Final = re.compile(rb"containerd-shim.*|docker-containe.*|conmon(rs)?|runc(:.*)?|crun")
+_POD_SHIM_ARGS: Final = re.compile(rb"k8s\.io|k8s_|kubepods")
+"""Matches the command line of a shim that belongs to a pod."""
+_POD_VOLUME_PATH: Final = b"/kubelet/pods/"
+"""Appears in the command line of helpers that mount pod volumes. Some of them outlive the kubelet."""
+_MAX_ANCESTORS: Final = 64
+
+
+def is_cluster_daemon(comm: bytes) -> bool:
+    """Return whether the process name is a kubelet, a distribution that embeds one, or a container runtime."""
+    return _DAEMONS.fullmatch(comm) is not None
+
+
+class ProcessFilter:
+    """Decides whether a process belongs to the machine's owner.
+
+    Args:
+        proc: Mount point of procfs.
+        match_pods: Treat processes in pods as the owner's.
+        own_args: The agent's own arguments. Parent processes that repeat them, such as `sudo`, are ignored.
+    """
+
+    def __init__(self, proc: str = "/proc", *, match_pods: bool = False, own_args: bytes = b"") -> None:
+        self._proc = proc
+        self._match_pods = match_pods
+        self._own_pids = {os.getpid()}
+        pid = os.getppid()
+        while own_args and pid > 1 and (parent := read_process(proc, pid)) and own_args in parent.cmdline:
+            self._own_pids.add(pid)
+            stat = read_stat(proc, pid)
+            pid = stat.parent if stat else 0
+
+    def ignore_reason(self, pid: int) -> str | None:
+        """Return why the process is not the owner's, or None if it is.
+
+        A process that has already exited is ignored, because its origin can no longer be checked.
+        """
+        stat = read_stat(self._proc, pid)
+        cgroups = read_cgroup(self._proc, pid)
+        process = read_process(self._proc, pid)
+        if stat is None or cgroups is None or process is None or not stat.alive:
+            return "it is over"
+        if stat.kernel:
+            return "it is a thread of the kernel"
+        if pid in self._own_pids:
+            return "it is the agent"
+        if not self._match_pods and _POD_CGROUP.search(cgroups):
+            return "it runs in a pod"
+        if is_cluster_daemon(stat.comm) or _SHIMS.fullmatch(stat.comm) or _POD_VOLUME_PATH in process.cmdline:
+            return "it belongs to the cluster"
+        return self._check_ancestors(stat.parent)
+
+    def visibility_problem(self) -> str | None:
+        """Return why the agent cannot see the host's processes, or None if it can."""
+        if os.getpid() == 1:
+            return "it is alone in its pid namespace (a pod needs hostPID: true)"
+        init_process, cgroups = read_process(self._proc, 1), read_cgroup(self._proc, 1)
+        if init_process is None or cgroups is None:
+            return "processes of others are hidden (/proc is mounted with hidepid: run it as root)"
+        if not self._match_pods and _POD_CGROUP.search(cgroups):
+            return "it sees a pod's processes only (a pod needs hostPID: true)"
+        return None
+
+    def _check_ancestors(self, pid: int) -> str | None:
+        """Walk up the process tree from `pid`. Return the reason if the cluster started the process."""
+        for _ in range(_MAX_ANCESTORS):
+            stat = read_stat(self._proc, pid) if pid > 1 else None
+            if stat is None:
+                return None
+            if is_cluster_daemon(stat.comm):
+                return f"{stat.comm.decode(errors='replace')} started it"
+            if _SHIMS.fullmatch(stat.comm):
+                shim = read_process(self._proc, pid)
+                started_by_owner = self._match_pods or shim is None or not _POD_SHIM_ARGS.search(shim.cmdline)
+                return None if started_by_owner else "the container runtime started it for a pod"
+            pid = stat.parent
+        return None

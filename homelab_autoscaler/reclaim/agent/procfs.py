@@ -1,0 +1,230 @@
+"""Reads process information from /proc, for one process or by scanning all of them.
+
+Names and command lines are bytes, because they are not always valid UTF-8.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import resource
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_CHUNK_SIZE: Final = 1 << 15
+_MAX_READ_SIZE: Final = 1 << 21
+"""A command line can be up to 2 MiB long."""
+_KERNEL_THREAD: Final = 0x00200000
+"""PF_KTHREAD in the flags field of /proc/<pid>/stat."""
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """The name and command line of a process.
+
+    Attributes:
+        comm: The process name, which the kernel truncates to 15 bytes.
+        cmdline: The arguments, joined by spaces. Empty for kernel threads and zombies.
+    """
+
+    pid: int
+    comm: bytes
+    cmdline: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessStat:
+    """Selected fields of /proc/<pid>/stat.
+
+    Attributes:
+        parent: The parent's PID. 0 for init and kthreadd.
+        alive: The process is not a zombie.
+        kernel: The process is a kernel thread.
+    """
+
+    comm: bytes
+    parent: int
+    alive: bool
+    kernel: bool
+
+
+def read_process(proc: str, pid: int) -> Process | None:
+    """Read a process's name and command line. Return None if it has exited or is hidden."""
+    try:
+        return Process(
+            pid, parse_comm(_read_file(f"{proc}/{pid}/comm")), parse_cmdline(_read_file(f"{proc}/{pid}/cmdline"))
+        )
+    except OSError:
+        return None
+
+
+def read_stat(proc: str, pid: int) -> ProcessStat | None:
+    """Read a process's stat file. Return None if the process has exited or is hidden."""
+    try:
+        text = _read_file(f"{proc}/{pid}/stat")
+    except OSError:
+        return None
+    # The name can contain parentheses and spaces, so split at the last closing parenthesis.
+    head, _, tail = text.rpartition(b")")
+    fields = tail.split()
+    return ProcessStat(
+        comm=head.partition(b"(")[2],
+        parent=int(fields[1]),
+        alive=fields[0] not in {b"Z", b"X"},
+        kernel=bool(int(fields[6]) & _KERNEL_THREAD),
+    )
+
+
+def read_cgroup(proc: str, pid: int) -> bytes | None:
+    """Read a process's cgroup file, which has one line per hierarchy. Return None if the process has exited."""
+    try:
+        return _read_file(f"{proc}/{pid}/cgroup")
+    except OSError:
+        return None
+
+
+def parse_comm(data: bytes) -> bytes:
+    """Return the process name from the content of a comm file."""
+    return data.removesuffix(b"\n")
+
+
+def parse_cmdline(data: bytes) -> bytes:
+    """Return the arguments from the content of a cmdline file, joined by spaces."""
+    return data.rstrip(b"\0").replace(b"\0", b" ")
+
+
+def read_all(descriptor: int) -> bytes:
+    """Read the current content of an open /proc file from the start, regardless of earlier reads."""
+    data = os.pread(descriptor, _CHUNK_SIZE, 0)
+    if len(data) < _CHUNK_SIZE:
+        return data
+    parts = [data]
+    while data and sum(map(len, parts)) < _MAX_READ_SIZE:
+        data = os.pread(descriptor, _CHUNK_SIZE, sum(map(len, parts)))
+        parts.append(data)
+    return b"".join(parts)
+
+
+def _read_file(path: str) -> bytes:
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        return read_all(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+_RESERVED_FDS: Final = 64
+"""File descriptors to leave free for the rest of the agent."""
+
+
+class _OpenProcess:
+    """The open comm and cmdline files of one process."""
+
+    __slots__ = ("_comm", "_line", "last")
+
+    def __init__(self, proc: str, pid: int) -> None:
+        self._line = -1
+        self._comm = os.open(f"{proc}/{pid}/comm", os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            self._line = os.open(f"{proc}/{pid}/cmdline", os.O_RDONLY | os.O_CLOEXEC)
+        except OSError:
+            self.close()
+            raise
+        self.last: tuple[bytes, bytes] | None = None
+
+    def read(self) -> tuple[bytes, bytes]:
+        """Return the current raw content of the comm and cmdline files.
+
+        Raises:
+            OSError: The process has exited. Its PID may have been reused.
+        """
+        line = read_all(self._line)
+        if not line and self.last and not self.last[1]:
+            return self.last  # A kernel thread or zombie. Skip the second read, because its name is irrelevant.
+        return os.pread(self._comm, 64, 0), line
+
+    def close(self) -> None:
+        os.close(self._comm)
+        if self._line >= 0:
+            os.close(self._line)
+
+
+class ProcessTable:
+    """Scans all processes repeatedly and reports those that are new or changed.
+
+    An open /proc file shows the new name and arguments after an exec. The table therefore keeps the files open, so a
+    scan costs only one or two reads per process.
+
+    Args:
+        proc: Mount point of procfs.
+        max_open: Maximum number of processes to keep open. Defaults to what the file descriptor limit allows.
+    """
+
+    def __init__(self, proc: str = "/proc", max_open: int | None = None) -> None:
+        self._proc = proc
+        self._max_open = _raise_fd_limit() if max_open is None else max_open
+        self._open: dict[int, _OpenProcess] = {}
+        self._last_listing: list[str] = []
+        self._pids: set[int] = set()
+
+    def scan(self) -> Iterator[Process]:
+        """Yield each process that is new or has changed its name or arguments since the last scan.
+
+        Raises:
+            OSError: /proc cannot be listed.
+        """
+        listing = os.listdir(self._proc)  # noqa: PTH208 - Path objects are too slow here
+        if listing != self._last_listing:
+            self._last_listing, self._pids = listing, {int(name) for name in listing if name.isdigit()}
+            for pid in self._open.keys() - self._pids:
+                self._open.pop(pid).close()
+        for pid in self._pids:
+            opened = self._open.get(pid)
+            if opened is not None:
+                try:
+                    current = opened.read()
+                except OSError:  # The process has exited, and a new one may already have its PID.
+                    self._open.pop(pid).close()
+                else:
+                    if current != opened.last:
+                        opened.last = current
+                        yield Process(pid, parse_comm(current[0]), parse_cmdline(current[1]))
+                    continue
+            process = self._add_process(pid)
+            if process is not None:
+                yield process
+
+    def close(self) -> None:
+        """Close all files. The next scan reports every process as new."""
+        for opened in self._open.values():
+            opened.close()
+        self._open.clear()
+
+    def _add_process(self, pid: int) -> Process | None:
+        if len(self._open) >= self._max_open:
+            return read_process(self._proc, pid)
+        with contextlib.suppress(OSError):
+            opened = _OpenProcess(self._proc, pid)
+            try:
+                opened.last = opened.read()
+            except OSError:
+                opened.close()
+                raise
+            self._open[pid] = opened
+            return Process(pid, parse_comm(opened.last[0]), parse_cmdline(opened.last[1]))
+        return None
+
+
+def _raise_fd_limit() -> int:
+    """Raise the file descriptor limit to its maximum. Return how many processes can be kept open with it."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft != hard:
+        with contextlib.suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+            soft = hard
+    if soft == resource.RLIM_INFINITY:
+        return 1 << 20
+    return max(0, (soft - _RESERVED_FDS) // 2)

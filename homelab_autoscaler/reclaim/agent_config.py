@@ -1,0 +1,120 @@
+"""Manages the node label that schedules the reclaim agent and the ConfigMap that configures it.
+
+Both are removed when the node has no process patterns. The node owns the ConfigMap, so it is garbage collected with the
+node even while no manager is running. See finos/5-spot, emergency reclaim, "Opt-in installation".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, CoreNode
+from homelab_api.meta import ObjectMeta, OwnerReference
+from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
+from homelab_autoscaler.runtime import (
+    AlreadyExistsError,
+    ApiError,
+    ConflictError,
+    DeniedError,
+    ForbiddenError,
+    MergePatch,
+    NotFoundError,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_autoscaler.runtime import Client
+
+_LABELS: Final = {"app.kubernetes.io/name": "homelab-autoscaler", "app.kubernetes.io/component": "reclaim-agent"}
+
+
+class AgentConfigWriter:
+    """Writes the agent's label and ConfigMap for a node.
+
+    Args:
+        namespace: The namespace of the agents.
+    """
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        self._client = client
+        self._namespace = namespace
+
+    def sync(self, node: CoreNode, patterns: Sequence[str]) -> bool:
+        """Make the node's label and ConfigMap match the patterns. Without patterns, remove both.
+
+        Returns:
+            False if the agent is not installed, which means that its namespace or the manager's Role there is missing.
+        """
+        labelled = node.metadata.labels.get(names.LABEL_RECLAIM_AGENT) == names.RECLAIM_AGENT_ENABLED
+        if patterns:
+            try:
+                installed = self._apply_config_map(node, render_config(patterns))
+            except ForbiddenError as error:
+                _raise_if_admission_denial(error)
+                installed = False
+            if not installed:
+                return False
+            if not labelled:
+                self._set_label(node, names.RECLAIM_AGENT_ENABLED)
+        elif names.LABEL_RECLAIM_AGENT in node.metadata.labels:
+            self._remove(node)
+        return True
+
+    def _remove(self, node: CoreNode) -> None:
+        """Remove the ConfigMap, then the label. After a crash, only the label shows that a ConfigMap may remain."""
+        try:
+            self.delete_config_map(node.name)
+        except ApiError as error:
+            # An ejection starts with this call. Remove the label anyway, so that retries do not hit the same error.
+            if error.status:
+                self._set_label(node, None)
+            raise
+        self._set_label(node, None)
+
+    def delete_config_map(self, node_name: str) -> None:
+        """Delete a node's ConfigMap. The node need not exist. A ConfigMap that was recreated meanwhile is kept."""
+        name = config_map_name(node_name)
+        try:
+            existing = self._client.get(ConfigMap, name, self._namespace)
+            self._client.delete(ConfigMap, name, self._namespace, uid=existing.uid)
+        except (NotFoundError, ConflictError):
+            return
+        except ForbiddenError as error:
+            _raise_if_admission_denial(error)
+
+    def _apply_config_map(self, node: CoreNode, text: str) -> bool:
+        """Create or update the ConfigMap. Return False if the agents' namespace does not exist."""
+        name = config_map_name(node.name)
+        owner = OwnerReference(api_version="v1", kind="Node", name=node.name, uid=node.uid)
+        try:
+            existing = self._client.get(ConfigMap, name, self._namespace)
+        except NotFoundError:
+            metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(_LABELS), owner_references=[owner])
+            try:
+                self._client.create(ConfigMap(metadata=metadata, data={CONFIG_KEY: text}))
+            except AlreadyExistsError:
+                return self._apply_config_map(node, text)
+            except NotFoundError:
+                return False
+            return True
+        if existing.data.get(CONFIG_KEY) != text or [entry.uid for entry in existing.metadata.owner_references] != [
+            node.uid
+        ]:
+            body = {"metadata": {"ownerReferences": [owner.to_json()]}, "data": {CONFIG_KEY: text}}
+            self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
+        return True
+
+    def _set_label(self, node: CoreNode, value: str | None) -> None:
+        body = {"metadata": {"uid": node.uid, "labels": {names.LABEL_RECLAIM_AGENT: value}}}
+        try:
+            self._client.patch(CoreNode, node.name, None, MergePatch(body))
+        except NotFoundError:
+            return
+
+
+def _raise_if_admission_denial(error: ForbiddenError) -> None:
+    """Re-raise a denial by an admission controller. An RBAC error only means that the agent is not installed."""
+    if isinstance(error, DeniedError):
+        raise error

@@ -1,0 +1,229 @@
+"""Disables a machine's schedule on reclaim, and decides when the machine returns automatically.
+
+One patch sets `enabled: false` and an annotation that identifies the reclaim request. If the schedule is later enabled
+while that annotation is present, a user has re-enabled it, and the machine returns. A machine that was only powered on
+manually returns when its next window opens.
+
+A manual reclaim never ends this way, because a GitOps tool may reapply `enabled: true` every minute. Repeated returns
+use an increasing delay, because the process that caused the reclaim may still be running and would trigger it again.
+
+See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Why the exit is Disabled, not Pending" and "User-facing
+re-enable flow".
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import (
+    ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RETURN_NOW,
+    MachineCondition,
+    MachineReason,
+    ReclaimStatus,
+    ScheduledMachine,
+)
+from homelab_api.meta import Condition, format_time
+from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client, EventRecorder
+    from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, ReclaimRequest
+
+
+class ScheduleDisabler:
+    """Disables a schedule once per reclaim request. No other controller code disables schedules."""
+
+    def __init__(self, client: Client, recorder: EventRecorder) -> None:
+        self._client = client
+        self._events = recorder
+
+    def disable(self, machine: ScheduledMachine, request_id: str, reason: str) -> None:
+        """Disable the schedule and annotate it with the request, unless that was already done for this request.
+
+        Args:
+            machine: The ScheduledMachine. Its resourceVersion is a precondition of the patch.
+            request_id: The identity of the reclaim request.
+            reason: The reason given in the request.
+
+        Raises:
+            ConflictError: The ScheduledMachine has changed since it was read.
+        """
+        if machine.deleting or machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED) == request_id:
+            return
+        body = {
+            "metadata": {
+                "resourceVersion": machine.metadata.resource_version,
+                "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id, **_clear_return_now(machine)},
+            },
+            "spec": {"schedule": {"enabled": False}},
+        }
+        try:
+            self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
+        except NotFoundError:
+            return
+        text = f"schedule switched off by emergency reclaim ({reason}). To follow it again: {reenable_command(machine)}"
+        self._events.event(machine, "Warning", MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
+
+    def clear_annotations(self, machine: ScheduledMachine) -> None:
+        """Remove the reclaim annotations from the ScheduledMachine when the machine returns."""
+        body = {
+            "metadata": {
+                "uid": machine.uid,
+                "annotations": {ANNOTATION_RECLAIM_DISABLED: None, **_clear_return_now(machine)},
+            }
+        }
+        with suppress(NotFoundError):
+            self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
+
+
+def _clear_return_now(machine: ScheduledMachine) -> dict[str, None]:
+    """Return the patch entry that removes the return-now annotation, so that it cannot affect a later reclaim."""
+    return {ANNOTATION_RETURN_NOW: None} if ANNOTATION_RETURN_NOW in machine.metadata.annotations else {}
+
+
+def was_reenabled(machine: ScheduledMachine) -> bool:
+    """Return whether the schedule was enabled again after a reclaim disabled it."""
+    return machine.spec.schedule.enabled and ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+
+
+def reenable_command(machine: ScheduledMachine) -> str:
+    """Return the command that a user can run to resume the schedule after a reclaim."""
+    if machine.status.reclaim is not None and machine.status.reclaim.by_hand:
+        return f"homelab-autoscaler return sm/{machine.name} --namespace {machine.namespace}"
+    patch = """'{"spec":{"schedule":{"enabled":true}}}'"""
+    return f"kubectl patch -n {machine.namespace} scheduledmachine {machine.name} --type merge -p {patch}"
+
+
+_RETURN_DELAYS: Final = tuple(timedelta(minutes=minutes) for minutes in (0, 1, 2, 4, 8, 16, 30))
+_DELAY_RESET_AFTER: Final = timedelta(hours=1)
+"""The return delay is reset if the previous reclaim was handled longer ago than this."""
+
+
+def slot_reclaim_status(
+    machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledReclaimRequest, now: datetime
+) -> ReclaimStatus:
+    """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept."""
+    previous = machine.status.reclaim
+    if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
+        return previous
+    recent = previous is not None and previous.handled_at is not None and now < previous.handled_at + _DELAY_RESET_AFTER
+    return ReclaimStatus(
+        node_name=reclaim.status.node_name,
+        node_uid=handled.node_uid,
+        reason=reclaim.spec.reason,
+        requested_at=handled.requested_at,
+        handled_at=now,
+        returns=previous.returns if previous is not None and recent else 0,
+    )
+
+
+def with_disabled_generation(machine: ScheduledMachine, record: ReclaimStatus, reclaim_uid: str = "") -> ReclaimStatus:
+    """Return the record with `disabledGeneration` set, once the ScheduledMachine has this reclaim's annotation."""
+    disabled_for = machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED)
+    if record.disabled_generation is not None or disabled_for not in {
+        f"{record.node_uid}/{record.requested_at}",
+        reclaim_uid,
+    }:
+        return record
+    return record.model_copy(update={"disabled_generation": machine.metadata.generation})
+
+
+def is_capi_reclaimed(machine: ScheduledMachine) -> bool:
+    """Return whether a Cluster API machine is being reclaimed, or was reclaimed and has not returned yet."""
+    record = machine.status.reclaim
+    return record is not None and (
+        record.handled_at is None or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    )
+
+
+def is_manually_reclaimed(machine: ScheduledMachine) -> bool:
+    """Return whether a user reclaimed a Cluster API machine manually and has not returned it yet."""
+    record = machine.status.reclaim
+    manual = record is not None and bool(record.by_hand)
+    return manual and is_capi_reclaimed(machine) and ANNOTATION_RETURN_NOW not in machine.metadata.annotations
+
+
+def return_delayed_condition(until: datetime) -> Condition:
+    """Return the Scheduled condition for a machine whose return is delayed."""
+    text = f"returns at {format_time(until)}: its owner had the machine a moment ago"
+    return new_condition(MachineCondition.SCHEDULED, False, MachineReason.RETURN_SPACED, text)
+
+
+def reset_return_count(machine: ScheduledMachine) -> ReclaimStatus | None:
+    """Return `status.reclaim` with the return count reset after a manual return, or None if nothing changes.
+
+    A manual return is recognized by the missing reclaim-disabled annotation. The automatic return of a slot leaves that
+    annotation in place.
+    """
+    record = machine.status.reclaim
+    if record is None or not record.returns or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations:
+        return None
+    return record.model_copy(update={"returns": 0})
+
+
+def capi_return_time(machine: ScheduledMachine) -> datetime | None:
+    """Return when a Cluster API machine with a re-enabled schedule may return, or None if no return is pending."""
+    record = machine.status.reclaim
+    if record is None or record.handled_at is None or not was_reenabled(machine):
+        return None
+    return record.handled_at + _return_delay(record)
+
+
+def count_return(record: ReclaimStatus, now: datetime) -> ReclaimStatus | None:
+    """Return the record with an automatic return counted, or None if it is already counted.
+
+    Store the result before acting on the return. After a crash, the next manager then continues the return without
+    counting it twice.
+    """
+    if record.returned_at is not None:
+        return None
+    return record.model_copy(update={"returned_at": now, "returns": record.returns + 1})
+
+
+def _return_delay(record: ReclaimStatus) -> timedelta:
+    """Return the minimum time from the reclaim to the return, based on the number of earlier returns."""
+    earlier_returns = record.returns - (record.returned_at is not None)
+    return _RETURN_DELAYS[max(0, min(earlier_returns, len(_RETURN_DELAYS) - 1))]
+
+
+def new_reclaim_status(machine: ScheduledMachine, request: ReclaimRequest, now: datetime) -> ReclaimStatus:
+    """Return the initial `status.reclaim` for a request. Store it before acting on the request."""
+    previous = machine.status.reclaim
+    recent = previous is not None and previous.handled_at is not None and now < previous.handled_at + _DELAY_RESET_AFTER
+    return ReclaimStatus(
+        node_name=request.node,
+        node_uid=request.node_uid,
+        reason=request.reason,
+        by_hand=request.manual or None,
+        requested_at=request.requested_at,
+        returns=previous.returns if previous is not None and recent else 0,
+    )
+
+
+def slot_return_time(
+    machine: ScheduledMachine, reclaim: NodeReclaim, status: ReclaimStatus, *, window_open: bool
+) -> datetime | None:
+    """Return when a slot's machine returns automatically, or None if no automatic return is pending.
+
+    Args:
+        machine: The slot's ScheduledMachine.
+        reclaim: The slot's NodeReclaim.
+        status: The result of `slot_reclaim_status`.
+        window_open: Whether a window is open in which the schedule would claim the machine.
+    """
+    handled_at = status.handled_at
+    if handled_at is None:
+        return None
+    if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
+        return handled_at if window_open else None
+    if reclaim.spec.source is not ReclaimSource.AGENT or not was_reenabled(machine):
+        return None
+    disabled_for = machine.metadata.annotations[ANNOTATION_RECLAIM_DISABLED]
+    if disabled_for not in {f"{status.node_uid}/{status.requested_at}", reclaim.uid}:
+        return None
+    return handled_at + _return_delay(status)

@@ -1,0 +1,233 @@
+"""Ejects the cluster's workloads from a reclaimed machine as fast as possible, unless its node is protected.
+
+All writes are sent in one go without waiting: delete the power Jobs, remove the agent's label and ConfigMap, cordon the
+node, delete its pods, fail its claims and disable its schedules. The results are then awaited for at most 30 seconds.
+After that, anything left is reported and the reclaim completes anyway.
+
+Every step is idempotent, also across managers. An ejection never sends a power command and never touches the owner's
+processes or another node. See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Sequence of operations".
+"""
+
+from __future__ import annotations
+
+import threading
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.control_plane import has_control_plane_role
+from homelab_api.v2alpha1 import Reason, ReclaimCondition, ReclaimSource
+from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from datetime import timedelta
+
+    from homelab_api.core import CoreNode, Pod
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node, NodeReclaim
+    from homelab_autoscaler.claim.status import ClaimStatusWriter
+    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+    from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+    from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
+    from homelab_autoscaler.runtime import Clock
+
+EJECT_TIMEOUT: Final = 30.0
+"""Seconds to wait for Jobs, pods and volume attachments to disappear."""
+_MAX_LISTED: Final = 5
+
+
+@dataclass(frozen=True, slots=True)
+class EjectProgress:
+    """The progress of an ejection.
+
+    Attributes:
+        done: Nothing is left, or the wait has timed out.
+        conditions: The NodeReclaim conditions for the individual steps.
+    """
+
+    done: bool
+    conditions: tuple[Condition, ...]
+
+
+class Ejector:
+    """Ejects workloads from the machines of reclaimed slots.
+
+    Args:
+        protection: Identifies the manager's own pod, which is deleted last.
+        force_after: How long a deleted pod may remain before it is force-deleted.
+    """
+
+    def __init__(
+        self,
+        *,
+        clock: Clock,
+        jobs: JobClient,
+        node_patcher: NodeWriter,
+        drainer: PodEvictor,
+        claims: ClaimStatusWriter,
+        disabler: ScheduleDisabler,
+        agent_config: AgentConfigWriter,
+        protection: ReclaimProtection,
+        volumes: VolumeReader,
+        force_after: timedelta,
+    ) -> None:
+        self._clock = clock
+        self._jobs = jobs
+        self._node_patcher = node_patcher
+        self._drainer = drainer
+        self._claims = claims
+        self._disabler = disabler
+        self._agent_config = agent_config
+        self._protection = protection
+        self._volumes = volumes
+        self._force_after = force_after
+        self._lock = threading.Lock()
+        self._started_at: dict[str, float] = {}
+
+    def eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_id: str) -> EjectProgress:
+        """Send the remaining writes of the ejection and return its progress.
+
+        Args:
+            snapshot: The reclaimed slot.
+            reclaim: The slot's NodeReclaim.
+            request_id: The identity of the reclaim request.
+
+        Raises:
+            ConflictError: The node, a claim or a schedule has changed since it was read.
+            ApiError: A request failed.
+        """
+        reason = reclaim.spec.reason or "no reason given"
+        self.delete_power_jobs(snapshot)
+        remaining = self._cordon_and_delete_pods(snapshot)
+        for claim in snapshot.claims:
+            if claim.active:
+                self._claims.fail(claim, Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reason}")
+        if reclaim.spec.source is not ReclaimSource.POWER_BUTTON and not reclaim.deleting:
+            # If the NodeReclaim is being deleted, the user has returned the machine and its schedule must stay enabled.
+            for machine in snapshot.schedules:
+                self._disabler.disable(machine, request_id, reason)
+        running = self._jobs.stop_orphaned_pods(snapshot.slot)
+        timed_out = self._has_timed_out(reclaim.uid)
+        if snapshot.node is not None and (timed_out or not remaining):
+            # A rescheduled pod cannot start while its volume is still attached here. Check this last, because it lists
+            # all VolumeAttachments in the cluster.
+            remaining += [
+                f"the VolumeAttachment of {volume}" for volume in self._volumes.awaiting_detach(snapshot.node)
+            ]
+        return EjectProgress(
+            done=timed_out or not (running or remaining),
+            conditions=(
+                _progress_condition(
+                    ReclaimCondition.JOBS_STOPPED, ["a pod of a power Job"] if running else [], timed_out
+                ),
+                new_condition(
+                    ReclaimCondition.CORDONED, snapshot.node is not None, "Cordoned" if snapshot.node else "NoNode"
+                ),
+                _progress_condition(ReclaimCondition.PODS_GONE, remaining, timed_out),
+            ),
+        )
+
+    def delete_power_jobs(self, snapshot: SlotSnapshot) -> None:
+        """Delete unfinished startup and shutdown Jobs, including any that a concurrent reconcile has just created."""
+        for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
+            self._jobs.delete(job)
+
+    def keep_empty(self, snapshot: SlotSnapshot, *, recorded: bool) -> None:
+        """Keep a reclaimed node cordoned and empty, even if it was recreated or manually uncordoned.
+
+        Args:
+            snapshot: The reclaimed slot.
+            recorded: The slot records the ejection as finished, so the manager's own pod may be deleted too.
+        """
+        if snapshot.node is None:
+            return
+        node, _ = self._node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
+        self._drainer.eject(node, lambda pod: not recorded and self._protection.is_own_pod(pod), self._force_after)
+
+    def forget(self, reclaim: NodeReclaim) -> None:
+        """Drop the timer of a finished ejection."""
+        with self._lock:
+            self._started_at.pop(reclaim.uid, None)
+
+    def _cordon_and_delete_pods(self, snapshot: SlotSnapshot) -> list[str]:
+        if snapshot.node is None:
+            return []
+        self._agent_config.sync(snapshot.node, ())
+        node, _ = self._node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
+        return self._drainer.eject(node, self._protection.is_own_pod, self._force_after)
+
+    def _has_timed_out(self, uid: str) -> bool:
+        """Return whether the wait has timed out. The timer is in memory, so a new leader waits the full time again."""
+        now = self._clock.monotonic()
+        with self._lock:
+            return now - self._started_at.setdefault(uid, now) >= EJECT_TIMEOUT
+
+
+def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], timed_out: bool) -> Condition:  # noqa: FBT001 - private helper
+    """Return a condition that is True if nothing remains and otherwise lists what remains."""
+    if not remaining:
+        return new_condition(condition_type, True, "Gone")
+    more = len(remaining) - _MAX_LISTED
+    text = ", ".join(remaining[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
+    return new_condition(condition_type, False, "GivenUp" if timed_out else "Leaving", f"still there: {text}")
+
+
+_MANAGER_TOLERATION: Final = ("node-role.kubernetes.io/control-plane", "NoSchedule")
+_PROTECTION_RECHECK_INTERVAL: Final = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class ReclaimProtection:
+    """Protects the control plane and the manager itself from a reclaim. Both schedule backends use it.
+
+    Attributes:
+        own_node: The node that runs this manager, or "" if unknown.
+        own_pod: `<namespace>/<name>` of this manager's pod, or "" if unknown.
+        nodes: Returns all nodes of the cluster.
+    """
+
+    own_node: str = ""
+    own_pod: str = ""
+    nodes: Callable[[], Iterable[CoreNode]] = tuple
+
+    def protection_reason(self, node: CoreNode, slot: Node | None = None) -> str:
+        """Return why no pods may be ejected from the node, or "" if it is not protected."""
+        # Only role labels count here. Otherwise a compromised node could keep its owner from reclaiming it.
+        if has_control_plane_role(node) and not (slot is not None and slot.spec.allow_control_plane):
+            return f"node {node.name} has a control-plane role"
+        if node.name == self.own_node and not any(
+            _can_run_manager(other) for other in self.nodes() if other.name != node.name
+        ):
+            return f"node {node.name} runs the manager, and no other node could"
+        return ""
+
+    def recheck_after(self, node_name: str) -> float | None:
+        """Return the seconds after which to check the node's protection again, or None if that is not needed.
+
+        The protection of the manager's node depends on other nodes, whose changes do not trigger a reconcile.
+        """
+        return _PROTECTION_RECHECK_INTERVAL if node_name == self.own_node else None
+
+    def is_own_pod(self, pod: Pod) -> bool:
+        """Return whether this is the manager's pod.
+
+        Deleting it early would stall the reclaim until a new leader runs.
+        """
+        return f"{pod.namespace}/{pod.name}" == self.own_pod
+
+
+def _can_run_manager(node: CoreNode) -> bool:
+    """Return whether the manager's pod fits the node, given the default Deployment's affinity and toleration."""
+    ready = node.condition("Ready")
+    if ready is None or ready.status != "True" or node.spec.unschedulable or names.LABEL_GROUP in node.metadata.labels:
+        return False
+    return all(
+        taint.effect == "PreferNoSchedule" or (taint.key, taint.effect) == _MANAGER_TOLERATION
+        for taint in node.spec.taints
+    )

@@ -1,0 +1,180 @@
+"""Runs a slot's `reclaimPodSpec`, the Job that makes a reclaimed machine leave the cluster and keep running.
+
+It is the only Job that runs during a reclaim, and it must not power anything off. It is only unsuspended while the
+NodeReclaim exists and is not being deleted, and while the slot has no other unfinished Job. There are up to three
+attempts, one minute apart. Each attempt is recorded on the NodeReclaim before it starts.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import NodeReclaim, ReclaimCondition
+from homelab_autoscaler.claim.names import job_name
+from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations
+from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+from homelab_autoscaler.lifecycle.jobs.spec import build_job
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.job_identity import job_type
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client, EventRecorder
+
+_MAX_ATTEMPTS: Final = 3
+_RETRY_DELAY: Final = timedelta(minutes=1)
+_REQUEUE_DELAY: Final = timedelta(seconds=1)
+_DONE: Final = "done"
+
+
+@dataclass(frozen=True, slots=True)
+class LeaveJobResult:
+    """The result of reconciling the leave Job.
+
+    Attributes:
+        conditions: Conditions to set on the NodeReclaim.
+        requeue_at: When to reconcile again, or None to wait for a watch event.
+    """
+
+    conditions: tuple[Condition, ...] = ()
+    requeue_at: datetime | None = None
+
+
+class LeaveJobRunner:
+    """Creates, unsuspends and retries the leave Job of a reclaimed slot."""
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        jobs: JobClient,
+        pods: JobPodInspector,
+        recorder: EventRecorder,
+        locks: SlotLocks,
+        options: JobOptions,
+        pool_nodes: Callable[[], Sequence[str]],
+    ) -> None:
+        self._client = client
+        self._jobs = jobs
+        self._pods = pods
+        self._events = recorder
+        self._locks = locks
+        self._options = options
+        self._pool_nodes = pool_nodes
+
+    def reconcile(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> LeaveJobResult:
+        """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
+        pod = snapshot.slot.spec.reclaim_pod_spec
+        recorded = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_TRIES, "0")
+        if pod is None or recorded == _DONE:
+            return LeaveJobResult()
+        attempts = annotation_values.read_count(recorded) or 0
+        name = job_name(snapshot.slot.name, f"reclaim-{reclaim.uid[:8]}-{attempts}", snapshot.slot.uid)
+        job = next((entry for entry in snapshot.jobs if entry.name == name), None)
+        if job is not None and not job.finished:
+            return self._monitor(snapshot, reclaim, job, recorded)
+        if job is not None and job.succeeded:
+            self._record_attempt(reclaim, _DONE)
+            return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, True, "Left"),))
+        if attempts >= _MAX_ATTEMPTS:
+            return self._give_up(reclaim, name, job, attempts)
+        retry_at = (job_ended_at(job) or snapshot.now) + _RETRY_DELAY if job is not None else snapshot.now
+        if snapshot.now < retry_at:
+            text = f"Job {name} failed{self._failure_details(job)}, and is tried again"
+            return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", text),), retry_at)
+        recorded = str(attempts + 1)
+        self._record_attempt(reclaim, recorded)
+        name = job_name(snapshot.slot.name, f"reclaim-{reclaim.uid[:8]}-{recorded}", snapshot.slot.uid)
+        command = PowerCommand(pod)
+        body = build_job(name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, command, self._options, self._pool_nodes())
+        return self._unsuspend(snapshot, reclaim, self._jobs.ensure(body, snapshot.slot.uid), recorded)
+
+    def _monitor(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
+        if job.suspended and names.ANNOTATION_RELEASED not in template_annotations(job):
+            return self._unsuspend(snapshot, reclaim, job, attempt)
+        # The Job was suspended again externally. It would never finish and would block all other Jobs of the slot.
+        if job.suspended:
+            self._jobs.delete(job)
+        problem, requeue_at = self._pods.check_start_problem(job, snapshot.now)
+        if not problem:
+            return LeaveJobResult(
+                (new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs"),), requeue_at
+            )
+        text = waits.job_cannot_start(job.name, problem).message
+        cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
+        if all(existing.message != cannot_start.message for existing in reclaim.status.conditions):
+            self._events.event(snapshot.slot, "Warning", events.JOB_CANNOT_START, text)
+        return LeaveJobResult((cannot_start,), requeue_at)
+
+    def _give_up(self, reclaim: NodeReclaim, name: str, job: Job | None, attempts: int) -> LeaveJobResult:
+        """Report the final failure only once, so that the message keeps its details after the Job's pod is gone."""
+        condition_type = ReclaimCondition.LEFT_CLUSTER
+        if any(
+            (existing.type, existing.reason) == (condition_type, "GivenUp") for existing in reclaim.status.conditions
+        ):
+            return LeaveJobResult()
+        failed = f"Job {name} failed{self._failure_details(job)}, and so did {attempts - 1} before it"
+        return LeaveJobResult(
+            (new_condition(condition_type, False, "GivenUp", f"{failed}: the machine may still be in the cluster"),)
+        )
+
+    def _failure_details(self, job: Job | None) -> str:
+        if job is None:
+            return ""
+        self._pods.observe(job)
+        problem = self._pods.last_problem(job)
+        return f" ({problem})" if problem else ""
+
+    def _unsuspend(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
+        """Unsuspend the Job if the machine is still reclaimed and no other Job is running for it.
+
+        A paused former leader may get here with an outdated attempt, so the attempt is checked against the API server.
+        The check is repeated afterwards, because the owner may return the machine at the same moment.
+        """
+        leaving = new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs")
+        if not self._is_current_attempt(reclaim, attempt):
+            self._jobs.cancel(job)
+        elif self._jobs.stop_orphaned_pods(snapshot.slot):
+            return LeaveJobResult(
+                (leaving,), snapshot.now + _REQUEUE_DELAY
+            )  # The pod of an earlier attempt is still running.
+        elif all(job_type(other) == names.JOB_TYPE_RECLAIM for other in snapshot.unfinished_jobs()):
+            self._jobs.unsuspend(job, self._locks.unsuspend_token(snapshot.slot.uid))
+            if not self._is_current_attempt(reclaim, attempt):
+                self._jobs.delete(job)
+        return LeaveJobResult((leaving,))
+
+    def _is_current_attempt(self, reclaim: NodeReclaim, attempt: str) -> bool:
+        """Return whether the NodeReclaim is still in effect and this is its latest attempt. Bypasses the cache."""
+        try:
+            current = self._client.get(NodeReclaim, reclaim.name, reclaim.namespace)
+        except NotFoundError:
+            return False
+        same = current.uid == reclaim.uid and not current.deleting
+        return same and current.metadata.annotations.get(names.ANNOTATION_LEAVE_TRIES) == attempt
+
+    def _record_attempt(self, reclaim: NodeReclaim, attempt: str) -> None:
+        """Record an attempt on the NodeReclaim. The resourceVersion stops a former leader from starting one."""
+        metadata = {
+            "uid": reclaim.uid,
+            "resourceVersion": reclaim.metadata.resource_version,
+            "annotations": {names.ANNOTATION_LEAVE_TRIES: attempt},
+        }
+        self._client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))

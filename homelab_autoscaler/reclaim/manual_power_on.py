@@ -1,0 +1,55 @@
+"""Treats a machine that its owner powered on manually as reclaimed, so that it is not powered off.
+
+The reclaim lasts until the machine is off again, the owner returns it, or a schedule window opens that claims it. See
+docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Why emergency reclaim exists".
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.meta import ObjectMeta
+from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client, EventRecorder
+    from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
+
+
+class ManualPowerOn:
+    """Manages reclaims with the source PowerButton."""
+
+    def __init__(self, client: Client, recorder: EventRecorder) -> None:
+        self._client = client
+        self._events = recorder
+
+    def reclaim_for_owner(self, slot: Node, reason: str) -> None:
+        """Create a NodeReclaim for the slot, unless one exists already.
+
+        Args:
+            slot: The machine's slot.
+            reason: The evidence that the owner is using the machine.
+        """
+        spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
+        try:
+            self._client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
+        except AlreadyExistsError:
+            return
+        text = f"{reason}: it is not switched off. To have it in the pool, `homelab-autoscaler return {slot.name}`"
+        self._events.event(slot, "Normal", events.OWNER_AT_WORK, text)
+
+    def lend_to_schedule(self, slot: Node, handled: HandledReclaimRequest) -> None:
+        """Record that a schedule window takes the machine over. If that fails, the machine stays with its owner.
+
+        Raises:
+            ConflictError: The slot has changed since it was read.
+        """
+        if handled.taken_by_schedule:
+            return
+        annotations = {names.ANNOTATION_LAST_RECLAIM: replace(handled, taken_by_schedule=True).serialize()}
+        body = {"metadata": {"annotations": annotations, "resourceVersion": slot.metadata.resource_version}}
+        self._client.patch(Node, slot.name, slot.namespace, MergePatch(body))

@@ -1,0 +1,58 @@
+"""The manager's writes to the reclaim request annotations on a node."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_autoscaler.runtime import JsonPatch, MergePatch, NotFoundError, PatchTestError
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+
+_REQUEST_ANNOTATIONS: Final = (
+    names.ANNOTATION_RECLAIM_REQUESTED,
+    names.ANNOTATION_RECLAIM_REASON,
+    names.ANNOTATION_RECLAIM_BY_HAND,
+    names.ANNOTATION_RECLAIM_REQUESTED_AT,
+)
+
+
+def set_request_time(client: Client, node: CoreNode, now: datetime) -> None:
+    """Set the time of a request that has no valid one. The time distinguishes a request from the next.
+
+    Raises:
+        ConflictError: The node has changed since it was read.
+    """
+    metadata = {
+        "resourceVersion": node.metadata.resource_version,
+        "annotations": {names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(now)},
+    }
+    client.patch(CoreNode, node.name, None, MergePatch({"metadata": metadata}))
+
+
+def clear_request(client: Client, node: CoreNode) -> None:
+    """Remove the request annotations from the node, unless a request with a different time has replaced them."""
+    annotations = node.metadata.annotations
+    present = [key for key in _REQUEST_ANNOTATIONS if key in annotations]
+    if not present:
+        return
+    time_key = names.ANNOTATION_RECLAIM_REQUESTED_AT
+    tests = (
+        [{"op": "test", "path": _json_pointer(time_key), "value": annotations[time_key]}]
+        if time_key in annotations
+        else []
+    )
+    removals = [{"op": "remove", "path": _json_pointer(key)} for key in present]
+    try:
+        client.patch(CoreNode, node.name, None, JsonPatch([*tests, *removals]))
+    except (PatchTestError, NotFoundError):
+        return
+
+
+def _json_pointer(annotation: str) -> str:
+    return f"/metadata/annotations/{annotation.replace('~', '~0').replace('/', '~1')}"

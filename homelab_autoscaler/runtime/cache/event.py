@@ -1,0 +1,54 @@
+"""The events that an informer delivers to its handlers."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Generic, TypeAlias, TypeVar
+
+from homelab_api.meta import KubeObject
+
+T = TypeVar("T", bound=KubeObject)
+
+
+@dataclass(frozen=True, slots=True)
+class CreateEvent(Generic[T]):
+    """An object was added to the store.
+
+    Attributes:
+        initial: The object is part of the handler's initial list, so it is probably not new.
+    """
+
+    object: T
+    initial: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class UpdateEvent(Generic[T]):
+    """A stored object was updated or resynced.
+
+    The UIDs differ if the watch missed that the object was deleted and created again.
+    """
+
+    old: T
+    new: T
+
+    @property
+    def unchanged(self) -> bool:
+        """Whether this is a resync, in which the resourceVersion is the same."""
+        return self.old.metadata.resource_version == self.new.metadata.resource_version
+
+
+@dataclass(frozen=True, slots=True)
+class DeleteEvent(Generic[T]):
+    """An object was deleted.
+
+    Attributes:
+        object: The last known state of the object.
+        state_unknown: The watch missed the deletion and a relist found it, so `object` may be stale.
+    """
+
+    object: T
+    state_unknown: bool = False
+
+
+Event: TypeAlias = CreateEvent[T] | UpdateEvent[T] | DeleteEvent[T]

@@ -1,0 +1,242 @@
+"""Loads the address of the API server and the credentials, from a kubeconfig or a ServiceAccount.
+
+The `kubernetes` package handles token files, exec plugins, client certificates, CA bundles and proxies. It is imported
+only when needed, because importing it is slow.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import urllib3
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from urllib3.connectionpool import HTTPConnectionPool
+
+    from homelab_api.meta import JsonObject
+
+IN_POD = "service account"
+"""The `source` of an in-cluster configuration."""
+_TOKEN_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
+_NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+
+
+class ConfigError(Exception):
+    """There is no usable client configuration. The message explains why and how to fix it."""
+
+
+def _no_authorization() -> str | None:
+    return None
+
+
+@dataclass(frozen=True, slots=True)
+class ClientConfig:
+    """The settings for connecting to an API server.
+
+    Attributes:
+        host: The base URL, such as `https://10.0.0.1:6443`.
+        namespace: The namespace of the kubeconfig context or of the pod, or None.
+        authorization: Returns the Authorization header, refreshing it if necessary. It can block on an exec plugin.
+        make_pool: Creates a connection pool of the given size for `host`.
+        source: The origin of the configuration, for messages.
+    """
+
+    host: str
+    namespace: str | None = None
+    authorization: Callable[[], str | None] = field(default=_no_authorization, repr=False)
+    make_pool: Callable[[int], HTTPConnectionPool] = field(default=lambda _: _unset_pool(), repr=False)
+    source: str = "code"
+
+    @classmethod
+    def for_url(cls, url: str, *, token: str | None = None, ca_file: str | None = None) -> ClientConfig:
+        """Return a configuration for a URL, with an optional bearer token and CA file."""
+
+        def make_pool(size: int) -> HTTPConnectionPool:
+            tls: dict[str, Any] = {"ca_certs": ca_file} if url.startswith("https") else {}
+            return urllib3.connection_from_url(url, maxsize=size, block=False, **tls)
+
+        return cls(
+            host=url.rstrip("/"),
+            authorization=lambda: f"Bearer {token}" if token else None,
+            make_pool=make_pool,
+            source=url,
+        )
+
+    @classmethod
+    def from_kubeconfig(cls, content: JsonObject, context: str | None = None) -> ClientConfig:
+        """Return a configuration from a parsed kubeconfig. Relative paths refer to the working directory.
+
+        Raises:
+            ConfigError: The kubeconfig is invalid.
+        """
+        from kubernetes.config import ConfigException, load_kube_config_from_dict  # noqa: PLC0415 - slow to import
+
+        configuration = _new_configuration()
+        try:
+            load: Any = load_kube_config_from_dict
+            load(content, context=context, client_configuration=configuration)
+        except (ConfigException, OSError, ValueError, KeyError, TypeError) as error:
+            raise ConfigError(f"the kubeconfig cannot be used: {error}") from error
+        return _from_kubernetes_configuration(configuration, _context_namespace(content, context), "kubeconfig content")
+
+
+def _unset_pool() -> HTTPConnectionPool:
+    raise ConfigError("make a ClientConfig with load_config, for_url or from_kubeconfig")
+
+
+def load_config(
+    kubeconfig: str | None = None,
+    context: str | None = None,
+    environ: Mapping[str, str] | None = None,
+) -> ClientConfig:
+    """Load the client configuration from the first available source.
+
+    The order is `kubeconfig`, the files in KUBECONFIG, the pod's ServiceAccount, and `~/.kube/config`. The
+    ServiceAccount is skipped if `context` is given.
+
+    Raises:
+        ConfigError: No configuration was found, or it is invalid.
+    """
+    environ = os.environ if environ is None else environ
+    path = kubeconfig or environ.get("KUBECONFIG") or ""
+    in_cluster = bool(environ.get("KUBERNETES_SERVICE_HOST"))
+    if not path and in_cluster and context is None:
+        return _in_cluster(environ)
+    if not path:
+        default = Path.home() / ".kube" / "config"
+        if not default.exists():
+            raise ConfigError(
+                f"no API server is configured: give --kubeconfig, set KUBECONFIG, create {default}, "
+                "or run in a pod with a service account"
+            )
+        path = str(default)
+    return _from_files(path, context)
+
+
+def _from_files(path: str, context: str | None) -> ClientConfig:
+    import yaml  # noqa: PLC0415 - only needed with files
+    from kubernetes.config import ConfigException, load_kube_config_from_dict  # noqa: PLC0415 - slow to import
+
+    files = [Path(part) for part in path.split(os.pathsep) if part]
+    missing = [str(file) for file in files if not file.exists()]
+    if len(missing) == len(files):
+        raise ConfigError(f"kubeconfig not found: {', '.join(missing)}")
+    configuration = _new_configuration()
+    try:
+        content = _merge_kubeconfigs([(file, yaml.safe_load(file.read_text())) for file in files if file.exists()])
+        load: Any = load_kube_config_from_dict
+        load(content, context=context, client_configuration=configuration)
+    except (ConfigException, yaml.YAMLError, OSError, ValueError, KeyError, TypeError) as error:
+        raise ConfigError(f"kubeconfig {path} cannot be used: {error}") from error
+    return _from_kubernetes_configuration(configuration, _context_namespace(content, context), path)
+
+
+_PATH_FIELDS: Final = {
+    "clusters": ("cluster", ("certificate-authority",)),
+    "users": ("user", ("client-certificate", "client-key", "tokenFile")),
+}
+
+
+def _merge_kubeconfigs(files: list[tuple[Path, Any]]) -> JsonObject:
+    """Merge several kubeconfig files as kubectl does.
+
+    The first entry with a given name wins, and so does the first current context. Relative paths refer to the
+    directory of the file that contains the entry.
+
+    Raises:
+        ConfigError: A file is not a kubeconfig.
+    """
+    merged: JsonObject = {"apiVersion": "v1", "kind": "Config", "current-context": ""}
+    entries: dict[str, dict[str, JsonObject]] = {"clusters": {}, "contexts": {}, "users": {}}
+    for file, content in files:
+        if content is None:
+            continue
+        if not isinstance(content, dict):
+            raise ConfigError(f"kubeconfig {file} cannot be used: it is no mapping")
+        merged["current-context"] = merged["current-context"] or content.get("current-context") or ""
+        for kind, found in entries.items():
+            for entry in content.get(kind) or []:
+                found.setdefault(str(entry["name"]), _resolve_paths(entry, kind, file.resolve().parent))
+    return merged | {kind: list(found.values()) for kind, found in entries.items()}
+
+
+def _resolve_paths(entry: JsonObject, kind: str, folder: Path) -> JsonObject:
+    key, fields = _PATH_FIELDS.get(kind, ("context", ()))
+    part = dict(entry.get(key) or {})
+    for field_name in fields:
+        if part.get(field_name):
+            part[field_name] = str(folder / part[field_name])
+    command = (part.get("exec") or {}).get("command") or ""
+    if "/" in command:
+        part["exec"] = {**part["exec"], "command": str(folder / command)}
+    return {**entry, key: part}
+
+
+def _in_cluster(environ: Mapping[str, str]) -> ClientConfig:
+    from kubernetes.config import ConfigException  # noqa: PLC0415 - slow to import
+    from kubernetes.config.incluster_config import (  # noqa: PLC0415
+        SERVICE_CERT_FILENAME,
+        InClusterConfigLoader,
+    )
+
+    configuration = _new_configuration()
+    try:
+        loader: Any = InClusterConfigLoader
+        loader(
+            token_filename=str(_TOKEN_FILE), cert_filename=SERVICE_CERT_FILENAME, environ=dict(environ)
+        ).load_and_set(configuration)
+    except (ConfigException, OSError) as error:
+        raise ConfigError(f"the pod's service account cannot be used: {error}") from error
+    namespace = _NAMESPACE_FILE.read_text().strip() if _NAMESPACE_FILE.exists() else None
+    return _from_kubernetes_configuration(configuration, namespace or None, IN_POD)
+
+
+def _new_configuration() -> Any:
+    from kubernetes.client import Configuration  # noqa: PLC0415 - slow to import
+
+    configuration = Configuration()
+    configuration.retries = False
+    return configuration
+
+
+def _context_namespace(content: object, context: str | None) -> str | None:
+    if not isinstance(content, dict):
+        return None
+    context_name = context or content.get("current-context")
+    for entry in content.get("contexts") or []:
+        if isinstance(entry, dict) and entry.get("name") == context_name:
+            namespace = (entry.get("context") or {}).get("namespace")
+            return str(namespace) if namespace else None
+    return None
+
+
+def _from_kubernetes_configuration(configuration: Any, namespace: str | None, source: str) -> ClientConfig:
+    def make_pool(size: int) -> HTTPConnectionPool:
+        from kubernetes.client.rest import RESTClientObject  # noqa: PLC0415 - slow to import
+        from kubernetes.utils.keepalive import tcp_keepalive_socket_options  # noqa: PLC0415
+
+        configuration.connection_pool_maxsize = size
+        configuration.socket_options = tcp_keepalive_socket_options()
+        manager = RESTClientObject(configuration).pool_manager
+        return manager.connection_from_url(configuration.host)
+
+    def authorization() -> str | None:
+        header = configuration.get_api_key_with_prefix("BearerToken", alias="authorization")
+        if header:
+            return str(header)
+        if configuration.username:
+            return str(configuration.get_basic_auth_token())
+        return None
+
+    return ClientConfig(
+        host=str(configuration.host).rstrip("/"),
+        namespace=namespace,
+        authorization=authorization,
+        make_pool=make_pool,
+        source=source,
+    )

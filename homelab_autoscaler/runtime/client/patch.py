@@ -1,0 +1,73 @@
+"""The four patch types of the Kubernetes API."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, ClassVar, TypeAlias
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+
+
+@dataclass(frozen=True, slots=True)
+class MergePatch:
+    """A JSON merge patch (RFC 7386). Objects are merged, null deletes a field, and lists are replaced.
+
+    Include `metadata.resourceVersion` when you patch a list that another writer may change. The server then returns
+    409 instead of overwriting that change.
+    """
+
+    body: JsonObject
+    content_type: ClassVar[str] = "application/merge-patch+json"
+    repeatable: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True)
+class JsonPatch:
+    """A JSON patch (RFC 6902), whose `test` operations are preconditions. Not retried after a lost response."""
+
+    body: list[JsonObject]
+    content_type: ClassVar[str] = "application/json-patch+json"
+    repeatable: ClassVar[bool] = False
+
+
+@dataclass(frozen=True, slots=True)
+class StrategicMergePatch:
+    """A strategic merge patch, which merges lists by key. Custom resources reject it with 415."""
+
+    body: JsonObject
+    content_type: ClassVar[str] = "application/strategic-merge-patch+json"
+    repeatable: ClassVar[bool] = True
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyPatch:
+    """A server-side apply. Fields that this manager applied earlier and now omits are removed.
+
+    Attributes:
+        body: The apiVersion, the kind and only the fields that this manager owns.
+        field_manager: The owner of the fields. Defaults to the client's field manager.
+        force: Take ownership of conflicting fields instead of failing with 409.
+    """
+
+    body: JsonObject
+    field_manager: str | None = None
+    force: bool = False
+    content_type: ClassVar[str] = "application/apply-patch+yaml"
+    repeatable: ClassVar[bool] = True
+
+
+Patch: TypeAlias = MergePatch | JsonPatch | StrategicMergePatch | ApplyPatch
+
+
+def merge(target: object, patch: object) -> object:
+    """Return the result of applying an RFC 7386 patch to a JSON value. The arguments are not modified."""
+    if not isinstance(patch, dict):
+        return patch
+    result = dict(target) if isinstance(target, dict) else {}
+    for key, value in patch.items():
+        if value is None:
+            result.pop(key, None)
+        else:
+            result[key] = merge(result.get(key), value)
+    return result

@@ -1,0 +1,164 @@
+"""Read-your-writes consistency: delays a reconcile until the cache contains the previous one's writes.
+
+With a stale cache, a reconcile could create an object twice or undo its own change. The gate records the
+resourceVersion of each write, and the next reconcile of the same object waits until the informer has reached it.
+"""
+
+from __future__ import annotations
+
+import threading
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from homelab_autoscaler.runtime.cache import is_older, object_key
+
+if TYPE_CHECKING:
+    from contextvars import Token
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime.cache import Cache, Informer
+    from homelab_autoscaler.runtime.client import Client, Write
+    from homelab_autoscaler.runtime.controller.reconcile import Request
+
+
+class _ActiveReconcile(NamedTuple):
+    gate: ConsistencyGate
+    request: Request
+
+
+_current: ContextVar[_ActiveReconcile | None] = ContextVar("reconciling", default=None)
+
+
+class Recording:
+    """The context manager that `ConsistencyGate.recording` returns."""
+
+    __slots__ = ("_owner", "_token")
+
+    def __init__(self, owner: _ActiveReconcile) -> None:
+        self._owner = owner
+
+    def __enter__(self) -> Self:
+        self._token: Token[_ActiveReconcile | None] = _current.set(self._owner)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _current.reset(self._token)
+
+
+@dataclass(slots=True)
+class _PendingWrites:
+    """What the cache must still observe: a version for each kind and namespace, and the deletion of objects."""
+
+    uid: str
+    versions: dict[tuple[type[KubeObject], str], tuple[str, int]]
+    deleted: dict[tuple[type[KubeObject], str], str]
+
+
+class ConsistencyGate:
+    """Tracks the writes of one controller that the cache has not observed yet.
+
+    The gate is closed for an object while an informer is behind a write from that object's reconcile. Any later
+    event or bookmark opens it. Writes by other processes, by other objects' reconciles or to uncached kinds do not
+    close it, and neither does a resourceVersion that is not a number.
+
+    Pending writes are dropped when the reconciled object is deleted or re-created, or when etcd is restored.
+    """
+
+    def __init__(self, cache: Cache, kind: type[KubeObject] | None = None) -> None:
+        self._cache = cache
+        self._kind = kind
+        self._lock = threading.Lock()
+        self._pending: dict[Request, _PendingWrites] = {}
+
+    def recording(self, request: Request) -> Recording:
+        """Return a context manager that attributes the writes inside it to this request."""
+        return Recording(_ActiveReconcile(self, request))
+
+    def open_for(self, request: Request) -> bool:
+        """Return whether the cache contains all writes from earlier reconciles of this object."""
+        if not self._pending:
+            return True
+        with self._lock:
+            pending = self._pending.get(request)
+            if pending is None:
+                return True
+            if pending.uid != self._uid(request):
+                del self._pending[request]
+                return True
+            self._drop_observed(pending)
+            if pending.versions or pending.deleted:
+                return False
+            del self._pending[request]
+            return True
+
+    @property
+    def records(self) -> int:
+        """The number of objects with pending writes."""
+        return len(self._pending)
+
+    def forget(self, request: Request) -> None:
+        """Drop the pending writes of an object."""
+        with self._lock:
+            self._pending.pop(request, None)
+
+    def note(self, request: Request, write: Write) -> None:
+        """Record a write from a reconcile of this object.
+
+        A write that the cache already contains is ignored. So is a write for a deleted object, because no later
+        reconcile would remove the record.
+        """
+        informer = self._cache.covering(write.kind, write.namespace)
+        if informer is None or _has_reached(informer, write.resource_version):
+            return
+        with self._lock:
+            pending = self._pending.get(request)
+            uid = self._uid(request)
+            if self._kind is not None and not uid:
+                self._pending.pop(request, None)
+                return
+            if pending is None or pending.uid != uid:
+                pending = self._pending[request] = _PendingWrites(uid, {}, {})
+            if write.deleted and not write.resource_version:
+                if write.uid:
+                    pending.deleted[(write.kind, object_key(write.namespace, write.name))] = write.uid
+            elif write.resource_version.isdigit():
+                key = (write.kind, write.namespace)
+                known = pending.versions.get(key)
+                if known is None or is_older(known[0], write.resource_version):
+                    pending.versions[key] = (write.resource_version, informer.store.rewinds)
+
+    def _drop_observed(self, pending: _PendingWrites) -> None:
+        for (kind, namespace), (version, rewinds) in list(pending.versions.items()):
+            informer = self._cache.covering(kind, namespace)
+            if informer is None or informer.store.rewinds != rewinds or _has_reached(informer, version):
+                del pending.versions[(kind, namespace)]
+        for (kind, key), uid in list(pending.deleted.items()):
+            informer = self._cache.covering(kind, key.rpartition("/")[0])
+            cached = None if informer is None else informer.store.get(key)
+            if cached is None or cached.uid != uid or cached.deleting:
+                del pending.deleted[(kind, key)]
+
+    def _uid(self, request: Request) -> str:
+        if self._kind is None:
+            return ""
+        informer = self._cache.covering(self._kind, request.namespace)
+        if informer is None:
+            return ""
+        return informer.store.uid_of(object_key(request.namespace, request.name)) or ""
+
+
+def _has_reached(informer: Informer[Any], version: str) -> bool:
+    """Return whether the informer has reached a version. False for an empty version."""
+    return bool(version and informer.store.version) and not is_older(informer.store.version, version)
+
+
+def record_writes(client: Client) -> None:
+    """Report each write of a client to the gate of the reconcile that makes it."""
+
+    def observe(write: Write) -> None:
+        owner = _current.get()
+        if owner is not None:
+            owner.gate.note(owner.request, write)
+
+    client.on_write(observe)

@@ -1,0 +1,59 @@
+"""Predicates, which filter the events that trigger a reconcile. They do not affect what the cache stores."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from homelab_autoscaler.runtime.cache.event import UpdateEvent
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime.cache.event import Event
+
+Predicate: TypeAlias = Callable[["Event[Any]"], bool]
+
+
+def any_of(*predicates: Predicate) -> Predicate:
+    """Return a predicate that passes an event if at least one of the predicates does."""
+    return lambda event: any(predicate(event) for predicate in predicates)
+
+
+def objects(test: Callable[[Any], bool]) -> Predicate:
+    """Return a predicate that tests the object. An update passes if the old or the new object passes."""
+
+    def predicate(event: Event[Any]) -> bool:
+        if isinstance(event, UpdateEvent):
+            return test(event.old) or test(event.new)
+        return test(event.object)
+
+    return predicate
+
+
+def changed(*parts: Callable[[Any], object]) -> Predicate:
+    """Return a predicate that drops an update unless one of these parts of the object changed.
+
+    Creates, deletes and updates that change the UID always pass.
+    """
+
+    def predicate(event: Event[Any]) -> bool:
+        if not isinstance(event, UpdateEvent):
+            return True
+        return event.old.uid != event.new.uid or any(part(event.old) != part(event.new) for part in parts)
+
+    return predicate
+
+
+def labels_changed(event: Event[Any]) -> bool:
+    """Drop updates that do not change the labels."""
+    return _labels(event)
+
+
+_labels = changed(lambda obj: obj.metadata.labels)
+
+
+def annotations_changed(event: Event[Any]) -> bool:
+    """Drop updates that do not change the annotations."""
+    return _annotations(event)
+
+
+_annotations = changed(lambda obj: obj.metadata.annotations)

@@ -1,0 +1,285 @@
+"""Runs a controller: event handlers fill the work queue, and workers call the reconciler.
+
+| Outcome of a reconcile | Effect on the queue | `result` label |
+|---|---|---|
+| `requeue_after` > 0 | Reset the backoff and requeue after that time | requeue_after |
+| Any other `Result` | Reset the backoff | success |
+| `TerminalError` | Do not requeue | error |
+| `ConflictError` | Requeue with backoff, and log at debug level because conflicts are normal | error |
+| Any other exception | Requeue with backoff at the same priority | error |
+
+An exception that indicates a bug, such as AssertionError or TypeError, is also counted as a panic.
+"""
+
+from __future__ import annotations
+
+import random
+import threading
+from typing import TYPE_CHECKING, Any
+
+import structlog
+
+from homelab_autoscaler.runtime import deadline
+from homelab_autoscaler.runtime.cache.event import CreateEvent, UpdateEvent
+from homelab_autoscaler.runtime.controller.handler import enqueue_self
+from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY, Reconciler, Request, Result, TerminalError
+from homelab_autoscaler.runtime.errors import ApiError, ConflictError, DeadlineExceededError
+from homelab_autoscaler.runtime.queue import ExponentialLimiter, PriorityQueue, QueueMetrics, QueueShutDown
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.runtime.cache import Cache, Informer, Registration
+    from homelab_autoscaler.runtime.cache.event import Event
+    from homelab_autoscaler.runtime.clock import Clock
+    from homelab_autoscaler.runtime.controller.consistency import ConsistencyGate
+    from homelab_autoscaler.runtime.controller.handler import EventMapper
+    from homelab_autoscaler.runtime.controller.predicate import Predicate
+    from homelab_autoscaler.runtime.metrics import Metrics
+    from homelab_autoscaler.runtime.stop import StopSignal
+
+STALE_CACHE_DELAY = 0.1
+DEFAULT_SYNC_TIMEOUT = 120.0
+# No reconcile has the result "requeue". It is exported as 0 because controller-runtime dashboards add it to the others.
+_RESULTS = ("success", "error", "requeue", "requeue_after")
+_BUG_ERRORS = (ArithmeticError, AssertionError, AttributeError, LookupError, NameError, RecursionError, TypeError)
+_log = structlog.get_logger("homelab_autoscaler.runtime.controller")
+
+
+class CacheSyncError(Exception):
+    """The informers did not sync in time. The message lists their resources."""
+
+
+class ControllerRunner:
+    """The work queue and the workers of one controller. The manager creates it from a `ControllerSpec`.
+
+    Args:
+        name: A unique controller name, used in logs and metrics.
+        reconciler: Called for each request.
+        clock: The source of time.
+        cache: Its informers must sync before the first reconcile.
+        metrics: The manager's metrics.
+        kind: The name of the reconciled kind, for logs.
+        workers: The maximum number of concurrent reconciles.
+        reconcile_timeout: Seconds after which a reconcile can send no more requests, or None for no limit.
+        rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 1000 s.
+        sync_timeout: Seconds to wait for the informers to sync.
+        gate: Delays a reconcile until the cache contains the previous one's writes. None disables this.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        reconciler: Reconciler,
+        clock: Clock,
+        cache: Cache,
+        metrics: Metrics,
+        *,
+        kind: str = "",
+        workers: int = 1,
+        reconcile_timeout: float | None = 60.0,
+        rate_limiter: ExponentialLimiter[Request] | None = None,
+        sync_timeout: float = DEFAULT_SYNC_TIMEOUT,
+        gate: ConsistencyGate | None = None,
+    ) -> None:
+        if workers < 1:
+            raise ValueError(f"controller {name}: workers must be at least 1, got {workers}")
+        self.name = name
+        self.workers = workers
+        self._kind = kind
+        self._reconciler = reconciler
+        self._clock = clock
+        self._cache = cache
+        self._metrics = metrics
+        self._timeout = reconcile_timeout
+        self._sync_timeout = sync_timeout
+        self._gate = gate
+        self._lock = threading.Lock()
+        self._started = False
+        self._registrations: list[Registration[Any]] = []
+        self._watches: list[Callable[[], Registration[Any]]] = []
+        self._warm = False
+        self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, QueueMetrics(metrics.workqueue, name))
+        self._result_total = {result: metrics.reconcile_total.labels(name, result) for result in _RESULTS}
+        self._duration = metrics.reconcile_time.labels(name)
+        self._active_workers = metrics.active_workers.labels(name)
+        self._error_total = metrics.reconcile_errors.labels(name)
+        self._terminal_total = metrics.terminal_errors.labels(name)
+        self._panic_total = metrics.reconcile_panics.labels(name)
+        self._timeout_total = metrics.reconcile_timeouts.labels(name)
+        self._stale_total = metrics.stale_skips.labels(name)
+        metrics.max_concurrent.labels(name).set(workers)
+
+    def watch(
+        self,
+        informer: Informer[Any],
+        mapper: EventMapper,
+        predicate: Predicate | None = None,
+        resync_period: float | None = None,
+        *,
+        quick: bool = False,
+    ) -> None:
+        """Enqueue requests for the events of an informer, starting at `warm_up` or now if that has happened.
+
+        A custom mapper or predicate runs in its own thread so that it cannot block the informer, unless `quick`.
+        """
+        direct = quick or (predicate is None and mapper is enqueue_self)
+        handler = self._handler(mapper, predicate)
+
+        def register() -> Registration[Any]:
+            return informer.add_handler(handler, name=self.name, resync_period=resync_period, direct=direct)
+
+        with self._lock:
+            if not self._warm:
+                self._watches.append(register)
+                return
+        self._registrations.append(register())
+
+    def _handler(self, mapper: EventMapper, predicate: Predicate | None) -> Callable[[Event[Any]], None]:
+        def handler(event: Event[Any]) -> None:
+            if predicate is not None and not predicate(event):
+                return
+            priority = _priority(event)
+            for request in mapper(event):
+                self.queue.add(request, priority=priority)
+
+        return handler
+
+    def enqueue(self, request: Request, *, priority: int = 0) -> None:
+        """Add a request to the work queue."""
+        self.queue.add(request, priority=priority)
+
+    def warm_up(self, stop: StopSignal) -> None:
+        """Start filling the queue and wait for the informers to sync, without starting workers.
+
+        Raises:
+            CacheSyncError: The informers did not sync in time.
+        """
+        with self._lock:
+            if not self._warm:
+                self._warm = True
+                self._registrations = [register() for register in self._watches]
+        deadline_at = self._clock.monotonic() + self._sync_timeout
+        ready = all(r.wait_for_sync(stop, deadline_at - self._clock.monotonic()) for r in self._registrations)
+        ready = ready and self._cache.wait_for_sync(stop, max(0.0, deadline_at - self._clock.monotonic()))
+        if not ready and not stop.is_set():
+            missing = ", ".join(self._cache.unsynced()) or "events not yet delivered"
+            raise CacheSyncError(
+                f"controller {self.name}: no complete list within {self._sync_timeout:g} s of: {missing}"
+            )
+
+    def run(self, stop: StopSignal) -> None:
+        """Process requests until `stop` is set, then wait for the running reconciles to finish.
+
+        Raises:
+            RuntimeError: The controller was already started.
+            CacheSyncError: The informers did not sync in time.
+        """
+        with self._lock:
+            if self._started:
+                raise RuntimeError(f"controller {self.name} was started before")
+            self._started = True
+        self.warm_up(stop)
+        unsubscribe = stop.on_set(self.queue.shut_down)
+        threads = [
+            threading.Thread(target=self._run_worker, name=f"{self.name}/worker-{number}", daemon=True)
+            for number in range(self.workers)
+        ]
+        try:
+            for thread in threads:
+                thread.start()
+            for thread in threads:
+                thread.join()
+        finally:
+            unsubscribe()
+
+    def _run_worker(self) -> None:
+        structlog.contextvars.bind_contextvars(controller=self.name)
+        while True:
+            try:
+                request, priority = self.queue.get()
+            except QueueShutDown:
+                return
+            try:
+                self.process(request, priority)
+            finally:
+                self.queue.done(request)
+
+    def process(self, request: Request, priority: int = 0) -> None:
+        """Reconcile one request, record metrics and requeue it if necessary. Reconciler errors are not raised."""
+        if self._gate is not None and not self._gate.open_for(request):
+            self._stale_total.inc()
+            self.queue.add(request, after=STALE_CACHE_DELAY, priority=priority)
+            return
+        self._active_workers.inc()
+        started = self._clock.monotonic()
+        context = structlog.contextvars.bind_contextvars(object=str(request), reconcile_id=_reconcile_id())
+        outcome = "error"
+        try:
+            outcome = self._reconcile(request, priority, started)
+        finally:
+            structlog.contextvars.reset_contextvars(**context)
+            self._duration.observe(max(0.0, self._clock.monotonic() - started))
+            self._active_workers.dec()
+            self._result_total[outcome].inc()
+
+    def _reconcile(self, request: Request, priority: int, started: float) -> str:
+        try:
+            with deadline.time_limit(self._clock, self._timeout):
+                if self._gate is None:
+                    result = self._reconciler.reconcile(request)
+                else:
+                    with self._gate.recording(request):
+                        result = self._reconciler.reconcile(request)
+        except Exception as error:  # noqa: BLE001 - a failed reconcile must not end the worker
+            self._count_timeout(started, error)
+            self._handle_error(request, priority, error)
+            return "error"
+        self._count_timeout(started, None)
+        return self._handle_result(request, priority, result)
+
+    def _handle_result(self, request: Request, priority: int, result: Result | None) -> str:
+        self.queue.forget(request)
+        if result is not None and result.requeue_after is not None and result.requeue_after > 0:
+            requeue_priority = priority if result.priority is None else result.priority
+            self.queue.add(request, after=result.requeue_after, priority=requeue_priority)
+            return "requeue_after"
+        return "success"
+
+    def _handle_error(self, request: Request, priority: int, error: Exception) -> None:
+        self._error_total.inc()
+        if isinstance(error, TerminalError):
+            self._terminal_total.inc()
+            _log.error(
+                "reconcile failed with a terminal error", error=str(error), kind=self._kind, exc_info=error.__cause__
+            )
+            return
+        if isinstance(error, ConflictError):
+            _log.debug("reconcile conflicted with another write", error=str(error), kind=self._kind)
+        elif isinstance(error, ApiError):
+            _log.warning("reconcile failed", error=str(error), kind=self._kind)
+        else:
+            if isinstance(error, _BUG_ERRORS):
+                self._panic_total.inc()
+            _log.error("reconcile failed with an unexpected error", error=str(error), kind=self._kind, exc_info=error)
+        self.queue.add_rate_limited(request, priority=priority)
+
+    def _count_timeout(self, started: float, error: Exception | None) -> None:
+        if self._timeout is None:
+            return
+        timed_out = self._clock.monotonic() - started >= self._timeout
+        if timed_out or isinstance(error, DeadlineExceededError):
+            self._timeout_total.inc()
+            _log.warning("reconcile exceeded its timeout", limit=self._timeout, kind=self._kind)
+
+
+def _reconcile_id() -> str:
+    return f"{random.getrandbits(64):016x}"
+
+
+def _priority(event: Event[Any]) -> int:
+    if isinstance(event, CreateEvent):
+        return LOW_PRIORITY if event.initial else 0
+    if isinstance(event, UpdateEvent):
+        return LOW_PRIORITY if event.unchanged else 0
+    return 0

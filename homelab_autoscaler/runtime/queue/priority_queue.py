@@ -1,0 +1,290 @@
+"""The work queue of a controller. Priorities let real changes overtake the initial list and resyncs."""
+
+from __future__ import annotations
+
+import heapq
+import itertools
+import threading
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from homelab_autoscaler.runtime.queue.metrics import QueueMetrics, WorkqueueMetrics
+from homelab_autoscaler.runtime.queue.rate_limiter import ExponentialLimiter
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable
+
+    from homelab_autoscaler.runtime.clock import Clock
+
+K = TypeVar("K", bound="Hashable")
+_STALE_ITEMS_ALLOWED: Final = 64
+"""The number of stale heap items that are always tolerated before the heap is compacted."""
+
+
+class QueueShutDown(Exception):  # noqa: N818 - the normal way for a worker to end
+    """The queue has been shut down."""
+
+
+class _Entry(Generic[K]):
+    """A queued key. It is ready if `ready_at` is None, and `parked` if it is ready but still being processed."""
+
+    __slots__ = ("added_at", "key", "parked", "priority", "ready_at", "sequence")
+
+    def __init__(self, key: K, priority: int, ready_at: float | None, sequence: int, added_at: float) -> None:
+        self.key = key
+        self.priority = priority
+        self.ready_at = ready_at
+        self.sequence = sequence
+        self.added_at = added_at
+        self.parked = False
+
+
+class PriorityQueue(Generic[K]):
+    """A work queue that is ordered by priority and then by insertion, with delays and rate limiting.
+
+    A key is processed by only one worker at a time. If it is added meanwhile, it is processed once more afterwards.
+
+    Adding a queued key keeps the higher priority and the earlier time. An immediate add therefore cancels a pending
+    delay, and a reconciler must return `requeue_after` every time that it still needs the delay.
+
+    After shutdown, workers stop even if keys remain. The next process enqueues all objects again.
+    """
+
+    def __init__(
+        self, clock: Clock, limiter: ExponentialLimiter[K] | None = None, metrics: QueueMetrics | None = None
+    ) -> None:
+        self._clock = clock
+        self._limiter: ExponentialLimiter[K] = limiter or ExponentialLimiter()
+        self._metrics = metrics or QueueMetrics(WorkqueueMetrics(), "")
+        self._lock = threading.Lock()
+        # One idle worker, the timekeeper, waits for the next delay to expire. The others each wait on their own
+        # condition, and the most recent one is woken first.
+        self._idle: list[threading.Condition] = []
+        self._timer = threading.Condition(self._lock)
+        self._has_timekeeper = False
+        self._entries: dict[K, _Entry[K]] = {}
+        self._ready: list[tuple[int, int, _Entry[K]]] = []
+        self._waiting: list[tuple[float, int, _Entry[K]]] = []
+        self._ready_count = 0
+        self._processing: dict[K, tuple[float, int]] = {}
+        self._sequence = itertools.count()
+        self._shutting_down = False
+        self._metrics.track_running(lambda: self.processing().values())
+
+    def add(
+        self, key: K, *, priority: int | None = None, after: float | None = None, rate_limited: bool = False
+    ) -> None:
+        """Add a key. Has no effect after shutdown.
+
+        Args:
+            key: The key to add.
+            priority: Higher priorities are processed first. None means 0.
+            after: A delay in seconds. With `rate_limited`, the shorter delay is used.
+            rate_limited: Count a failure and use the rate limiter's delay.
+        """
+        delay = after if after is not None and after > 0 else 0.0
+        if rate_limited:
+            limit = self._limiter.when(key)
+            delay = limit if after is None or after <= 0 else min(limit, after)
+        with self._lock:
+            if not self._shutting_down:
+                self._merge(key, priority or 0, delay)
+
+    def add_after(self, key: K, seconds: float, *, priority: int | None = None) -> None:
+        """Add a key after a delay."""
+        self.add(key, priority=priority, after=seconds)
+
+    def add_rate_limited(self, key: K, *, priority: int | None = None) -> None:
+        """Count a failure and add the key after the rate limiter's delay."""
+        self.add(key, priority=priority, rate_limited=True)
+
+    def forget(self, key: K) -> None:
+        """Reset the failure count of a key."""
+        self._limiter.forget(key)
+
+    def retries(self, key: K) -> int:
+        """Return the failure count of a key."""
+        return self._limiter.retries(key)
+
+    def get(self) -> tuple[K, int]:
+        """Wait for a ready key and return it with its priority. Call `done` when it has been processed.
+
+        Raises:
+            QueueShutDown: The queue has been shut down, even if keys remain.
+        """
+        with self._lock:
+            while True:
+                if self._shutting_down:
+                    raise QueueShutDown
+                self._promote_due()
+                entry = self._pop_ready()
+                if entry is not None:
+                    return self._start_processing(entry)
+                self._wait()
+
+    def done(self, key: K) -> None:
+        """Mark a key as processed. Has no effect if the key is not being processed."""
+        with self._lock:
+            taken = self._processing.pop(key, None)
+            if taken is None:
+                return
+            self._metrics.work_duration.observe(max(0.0, self._clock.monotonic() - taken[0]))
+            entry = self._entries.get(key)
+            if entry is not None and entry.parked:
+                entry.parked = False
+                heapq.heappush(self._ready, (-entry.priority, entry.sequence, entry))
+                self._wake_one()
+
+    def shut_down(self) -> None:
+        """Ignore further adds and make every `get` raise. Safe to call more than once."""
+        with self._lock:
+            self._shutting_down = True
+            for idle in self._idle:
+                idle.notify()
+            self._idle.clear()
+            self._timer.notify_all()
+
+    def __len__(self) -> int:
+        """Return the number of ready keys, including parked ones."""
+        with self._lock:
+            self._promote_due()
+            return self._ready_count
+
+    def delayed(self) -> dict[K, float]:
+        """Return the remaining delay in seconds of each delayed key."""
+        with self._lock:
+            now = self._clock.monotonic()
+            return {k: e.ready_at - now for k, e in self._entries.items() if e.ready_at is not None}
+
+    def processing(self) -> dict[K, float]:
+        """Return the seconds for which each key has been in progress."""
+        with self._lock:
+            now = self._clock.monotonic()
+            return {key: max(0.0, now - since) for key, (since, _) in self._processing.items()}
+
+    # The following methods require the lock.
+
+    def _merge(self, key: K, priority: int, delay: float) -> None:
+        self._promote_due()
+        now = self._clock.monotonic()
+        ready_at = now + delay if delay > 0 else None
+        if ready_at is not None:
+            self._metrics.retries.inc()
+        entry = self._entries.get(key)
+        if entry is None:
+            entry = _Entry(key, priority, ready_at, next(self._sequence), now)
+            self._entries[key] = entry
+            self._metrics.adds.inc()
+            if ready_at is None:
+                self._make_ready(entry)
+            else:
+                self._make_delayed(entry)
+            return
+        raised = priority > entry.priority
+        if entry.ready_at is None:
+            if raised:
+                self._metrics.depth(entry.priority).dec()
+                self._metrics.depth(priority).inc()
+                entry.priority = priority
+                entry.sequence = next(self._sequence)
+                if not entry.parked:
+                    heapq.heappush(self._ready, (-priority, entry.sequence, entry))
+            return
+        if raised:
+            entry.priority = priority
+        if ready_at is None:
+            entry.ready_at = None
+            entry.sequence = next(self._sequence)
+            self._make_ready(entry)
+        elif ready_at < entry.ready_at:
+            entry.ready_at = ready_at
+            self._make_delayed(entry)
+
+    def _make_ready(self, entry: _Entry[K]) -> None:
+        entry.added_at = self._clock.monotonic()
+        self._ready_count += 1
+        self._metrics.depth(entry.priority).inc()
+        if entry.key in self._processing:
+            entry.parked = True
+            return
+        heapq.heappush(self._ready, (-entry.priority, entry.sequence, entry))
+        self._wake_one()
+
+    def _make_delayed(self, entry: _Entry[K]) -> None:
+        assert entry.ready_at is not None
+        if len(self._waiting) > _STALE_ITEMS_ALLOWED + 2 * len(self._entries):
+            self._compact_delayed()
+        item = (entry.ready_at, next(self._sequence), entry)
+        heapq.heappush(self._waiting, item)
+        if self._waiting[0] is item:
+            if self._has_timekeeper:
+                self._timer.notify()
+            else:
+                self._wake_one()
+
+    def _compact_delayed(self) -> None:
+        """Remove stale heap items. A key that becomes ready early leaves its old item in the heap."""
+        self._waiting = [item for item in self._waiting if self._is_current(item[0], item[2])]
+        heapq.heapify(self._waiting)
+
+    def _is_current(self, ready_at: float, entry: _Entry[K]) -> bool:
+        return self._entries.get(entry.key) is entry and entry.ready_at == ready_at
+
+    def _promote_due(self) -> None:
+        if not self._waiting:
+            return
+        now = self._clock.monotonic()
+        while self._waiting:
+            ready_at, _, entry = self._waiting[0]
+            current = self._is_current(ready_at, entry)
+            if current and ready_at > now:
+                return
+            heapq.heappop(self._waiting)
+            if current:
+                entry.ready_at = None
+                entry.sequence = next(self._sequence)
+                self._make_ready(entry)
+
+    def _pop_ready(self) -> _Entry[K] | None:
+        while self._ready:
+            priority, sequence, entry = heapq.heappop(self._ready)
+            if (
+                self._entries.get(entry.key) is entry
+                and entry.ready_at is None
+                and not entry.parked
+                and entry.sequence == sequence
+                and entry.priority == -priority
+            ):
+                return entry
+        return None
+
+    def _start_processing(self, entry: _Entry[K]) -> tuple[K, int]:
+        now = self._clock.monotonic()
+        del self._entries[entry.key]
+        self._ready_count -= 1
+        self._metrics.depth(entry.priority).dec()
+        self._metrics.queue_duration.observe(max(0.0, now - entry.added_at))
+        self._processing[entry.key] = (now, entry.priority)
+        if self._ready or (self._waiting and not self._has_timekeeper):
+            self._wake_one()
+        return entry.key, entry.priority
+
+    def _wait(self) -> None:
+        if self._waiting and not self._has_timekeeper:
+            self._has_timekeeper = True
+            try:
+                self._clock.wait(self._timer, max(0.0, self._waiting[0][0] - self._clock.monotonic()))
+            finally:
+                self._has_timekeeper = False
+        else:
+            idle = threading.Condition(self._lock)
+            self._idle.append(idle)
+            self._clock.wait(idle, None)
+            if idle in self._idle:  # Spurious wake-up.
+                self._idle.remove(idle)
+
+    def _wake_one(self) -> None:
+        # Remove the worker from the idle list, so that the next call wakes a different one.
+        if self._idle:
+            self._idle.pop().notify()
+        else:
+            self._timer.notify()

@@ -1,0 +1,107 @@
+"""Writes core/v1 Events to the API server."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.meta import JsonObject, format_time
+from homelab_autoscaler.runtime.client.patch import MergePatch
+from homelab_autoscaler.runtime.errors import NotFoundError
+from homelab_autoscaler.runtime.recorder.correlator import (
+    CorrelationResult,
+    Correlator,
+    CorrelatorOptions,
+    RecordedEvent,
+)
+from homelab_autoscaler.runtime.recorder.model import CoreEvent, ObjectReference
+from homelab_autoscaler.runtime.recorder.recorder import EventSink
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime.client import Client
+    from homelab_autoscaler.runtime.clock import Clock
+
+DEFAULT_NAMESPACE = "default"
+
+
+def _namespace(reference: ObjectReference) -> str:
+    return reference.namespace or DEFAULT_NAMESPACE
+
+
+class _EventNamer:
+    """Generates unique Event names of the form `<object name>.<nanoseconds in hex>`."""
+
+    def __init__(self) -> None:
+        self._last = 0
+
+    def next(self, reference: ObjectReference, at: datetime) -> str:
+        nanoseconds = int(at.timestamp() * 1_000_000) * 1000
+        self._last = max(self._last + 1, nanoseconds)
+        return f"{reference.name[:230]}.{self._last:x}"
+
+
+class CoreSink(EventSink):
+    """Writes core/v1 Events, which kubectl and most other tools read.
+
+    A repeat patches the count and the last timestamp of the existing Event, or creates a new one if it has expired.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Clock,
+        component: str,
+        instance: str,
+        *,
+        options: CorrelatorOptions | None = None,
+    ) -> None:
+        self._client = client
+        self._component = component
+        self._instance = instance
+        self._correlator = Correlator(clock, options)
+        self._names = _EventNamer()
+        self._last_correlation: tuple[RecordedEvent, CorrelationResult | None] | None = None
+
+    def write(self, observation: RecordedEvent) -> bool:
+        """Create or patch the Event. Return False if it was dropped as spam."""
+        # Reuse the result for a retry, so that the event is not counted twice.
+        if self._last_correlation is not None and self._last_correlation[0] is observation:
+            result = self._last_correlation[1]
+        else:
+            result = self._correlator.correlate(observation)
+            self._last_correlation = (observation, result)
+        if result is None:
+            return False
+        namespace = _namespace(observation.reference)
+        if result.stored_name is not None:
+            body: JsonObject = {
+                "count": result.count,
+                "lastTimestamp": format_time(observation.at),
+                "message": result.message,
+            }
+            try:
+                self._client.patch(CoreEvent, result.stored_name, namespace, MergePatch(body))
+            except NotFoundError:
+                result = self._correlator.restart(result, observation)
+            else:
+                return True
+        name = self._names.next(observation.reference, observation.at)
+        body = {
+            "apiVersion": "v1",
+            "kind": "Event",
+            "metadata": {"name": name, "namespace": namespace},
+            "involvedObject": observation.reference.to_json(),
+            "type": observation.type,
+            "reason": observation.reason,
+            "message": result.message,
+            "count": result.count,
+            "firstTimestamp": format_time(result.first),
+            "lastTimestamp": format_time(observation.at),
+            "source": {"component": self._component},
+            "reportingComponent": self._component,
+            "reportingInstance": self._instance,
+        }
+        self._client.create_json(CoreEvent, body, namespace)
+        self._correlator.record_name(result.key, name)
+        return True

@@ -1,0 +1,230 @@
+"""The entry point of the Cluster API backend.
+
+This backend sends no power commands. When a window closes, the machine leaves the cluster and may stay on, depending on
+its infrastructure provider.
+
+The backend only modifies Cluster API objects that belong to the ScheduledMachine, and deletes them before the
+ScheduledMachine unless a user abandons them. A node that outlives its Machine stays cordoned until the next window. A
+node in another cluster is not drained or tainted here. Cluster API drains it, using the Machine's drain timeout.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RETURN_NOW
+from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.reclaim.auto_return import (
+    capi_return_time,
+    count_return,
+    is_manually_reclaimed,
+    reset_return_count,
+    return_delayed_condition,
+)
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine
+from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff, MachineCreator
+from homelab_autoscaler.schedule.backend.capi.delete import CapiNodeDrainer, MachineDeleter, is_abandoned
+from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
+from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, CapiObjectFinder, CapiObjects, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.node import (
+    NodeSyncer,
+    applied_taints,
+    no_node_conditions,
+    schedule_cleanup_patch,
+)
+from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
+from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+    from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
+    from homelab_autoscaler.reclaim.eject import ReclaimProtection
+    from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.schedule.backend.base import RemovalRequest
+
+_RUNNING_POLL_INTERVAL: Final = timedelta(minutes=1)
+"""Poll interval for a running machine. Machines are not watched, so only polling detects a deletion."""
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedCapiMachine(ObservedMachine):
+    """An observed machine with its Cluster API objects, for use in the same reconcile."""
+
+    objects: CapiObjects = field(default_factory=CapiObjects)
+
+
+class CapiBackend:
+    """Provides machines through Cluster API. Implements `ScheduleBackend`.
+
+    Args:
+        client: A client with the permissions in `CLUSTER_API_PERMISSIONS`.
+        get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
+        drain_timeout: Returns the drain timeout of a ScheduledMachine.
+        managed_by_slot: Returns whether a slot has reclaimed the node or handles its agent and reclaim requests.
+        force_after: How long an ejected pod may remain before it is force-deleted.
+    """
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        clock: Clock,
+        node_patcher: NodeWriter,
+        drainer: PodEvictor,
+        get_node: Callable[[str], CoreNode | None],
+        drain_timeout: Callable[[ScheduledMachine], timedelta],
+        disabler: ScheduleDisabler,
+        agent_config: AgentConfigWriter,
+        protection: ReclaimProtection,
+        managed_by_slot: Callable[[CoreNode], bool],
+        force_after: timedelta,
+    ) -> None:
+        self._client = client
+        self._node_patcher = node_patcher
+        self.discovery = KindDiscovery(client, clock)
+        self._backoff = CreationBackoff()
+        self._finder = CapiObjectFinder(self.discovery, get_node)
+        self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout)
+        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_patcher, drainer))
+        self._node_syncer = NodeSyncer(node_patcher)
+        self._disabler = disabler
+        self._managed_by_slot = managed_by_slot
+        self._reclaimer = CapiReclaimer(
+            client=client,
+            node_patcher=node_patcher,
+            drainer=drainer,
+            deleter=self._deleter,
+            disabler=disabler,
+            agent_config=agent_config,
+            protection=protection,
+            managed_by_slot=managed_by_slot,
+            force_after=force_after,
+        )
+
+    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedCapiMachine:
+        """Read the machine's Cluster API objects from the API server and its node from the cache."""
+        try:
+            objects = self._finder.find(machine)
+        except ApiError as error:
+            if error.refused and is_abandoned(machine):
+                return ObservedCapiMachine()
+            raise
+        capi_machine = objects.machine
+        return ObservedCapiMachine(
+            exists=bool(objects.owned),
+            terminating=_is_terminating(machine, objects),
+            may_run_pods=capi_machine is not None and not capi_machine.deleting and bool(objects.node_name),
+            reclaimed=is_manually_reclaimed(machine),
+            reclaim_request=self._reclaimer.pending_request(machine, objects.node),
+            requested_at=capi_machine.metadata.creation_timestamp if capi_machine is not None else None,
+            refs=status_refs(machine, objects),
+            conditions=(machine_ready_condition(machine, objects, now),),
+            objects=objects,
+        )
+
+    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Create the machine. After a reclaim, first wait for the return delay and record the return."""
+        if ANNOTATION_RETURN_NOW in machine.metadata.annotations:
+            self._disabler.clear_annotations(
+                machine
+            )  # Without the annotations, the next reconcile treats this as a manual return.
+            return BackendResult(done=False, requeue_at=now)
+        return_at = capi_return_time(machine)
+        if return_at is not None and now < return_at:
+            return BackendResult(done=False, requeue_at=return_at, conditions=(return_delayed_condition(return_at),))
+        if return_at is not None and machine.status.reclaim is not None:
+            counted_record = count_return(machine.status.reclaim, now)
+            if (
+                counted_record is None
+            ):  # The return is already counted, so the annotation that triggered it can be removed.
+                self._disabler.clear_annotations(machine)
+            return BackendResult(done=False, requeue_at=now, reclaim=counted_record)
+        reset_record = reset_return_count(machine)
+        # If returned_at is set, the annotation was removed by the automatic return above.
+        if reset_record is not None and reset_record.returned_at is None:
+            return BackendResult(done=False, requeue_at=now, reclaim=reset_record)
+        return self._creator.create(machine, _objects_of(observed), observed.refs, now)
+
+    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Keep the node up to date. If the Machine is missing, resume the interrupted creation."""
+        objects = _objects_of(observed)
+        if objects.machine is None:
+            return self.create(machine, observed, now)
+        adopt_objects(self._client, machine, objects)
+        if objects.node_name and objects.leftover_node is not None:
+            # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
+            self._node_patcher.try_apply(objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, machine))
+        if objects.node is None:
+            return BackendResult(
+                requeue_at=now + (_RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL),
+                conditions=no_node_conditions(machine),
+            )
+        self._reclaimer.clear_handled_request(machine, objects.node)
+        node, taint_condition = self._node_syncer.sync(
+            machine, objects.node, managed_by_slot=self._managed_by_slot(objects.node)
+        )
+        taints = applied_taints(node)
+        return BackendResult(
+            requeue_at=now + (_RUNNING_POLL_INTERVAL if observed_power(node) is PowerState.ON else POLL_INTERVAL),
+            conditions=(taint_condition,) if taint_condition is not None else (),
+            refs=replace(observed.refs, taints=taints) if taints != observed.refs.taints else None,
+        )
+
+    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Start or continue the observed reclaim request."""
+        assert observed.reclaim_request is not None
+        return self._reclaimer.reclaim(machine, _objects_of(observed), observed.reclaim_request, now)
+
+    def track_reclaim(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    ) -> BackendResult:
+        """Do nothing. A reclaimed machine has no Cluster API objects left."""
+        del machine, observed, now, window_open
+        return BackendResult()
+
+    def remove(
+        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        """Drain the node and delete the Cluster API objects."""
+        self._backoff.forget(machine)
+        return self._deleter.remove(machine, _objects_of(observed), removal, now)
+
+    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Remove the ScheduledMachine's cordon, taints and annotations from its nodes."""
+        self._backoff.forget(machine)
+        objects = _objects_of(observed)
+        for node in (objects.node, objects.leftover_node):
+            if node is None:
+                continue
+            _, denial = self._node_patcher.try_apply(node, schedule_cleanup_patch(node, machine))
+            if denial is not None and not is_abandoned(machine):
+                text = f"the marks of this ScheduledMachine stay on node {node.name}: {denial.message}"
+                return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, error=text)
+        return BackendResult()
+
+
+def _is_terminating(machine: ScheduledMachine, objects: CapiObjects) -> bool:
+    """Return whether the Machine is being deleted, or is already gone while other parts remain.
+
+    Parts that never had a Machine do not count. They belong to an unfinished creation.
+    """
+    if objects.machine is not None:
+        return objects.machine.deleting
+    had_machine = machine.status.machine_ref is not None and bool(machine.status.machine_ref.uid)
+    owned = any(part.deleting or part.metadata.controller_owner() is not None for _, part in objects.owned)
+    return bool(objects.owned) and (had_machine or owned)
+
+
+def _objects_of(observed: ObservedMachine) -> CapiObjects:
+    assert isinstance(observed, ObservedCapiMachine), "expected the result of CapiBackend.observe"
+    return observed.objects

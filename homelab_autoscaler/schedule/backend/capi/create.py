@@ -1,0 +1,331 @@
+"""Creates the Cluster API objects of a machine: bootstrap config, infrastructure object, then the Machine.
+
+The planned objects and their kinds are first stored in the status, so that they can be found even if the spec changes.
+Creation can resume after a crash at any point:
+
+- After the plan was stored, no parts exist and all are created.
+- After the bootstrap or infrastructure object was created, the missing parts are created.
+- After the Machine was created, nothing is left to do.
+
+If an unrelated object has the name of a part, it is left unchanged and an error is reported for a user to fix.
+"""
+
+from __future__ import annotations
+
+import threading
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
+from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
+from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS
+from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    DeletionTimeouts,
+    MachinePart,
+    is_allowed_group,
+    machine_manifest,
+    machine_spec,
+    object_name,
+    object_ref,
+    part_manifest,
+    split_api_version,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from datetime import datetime
+
+    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, ScheduledMachine
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.backend.base import MachineRefs
+    from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
+    from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+
+_SPEC_FIELDS: Final = {
+    MachinePart.BOOTSTRAP: "spec.bootstrapSpec",
+    MachinePart.INFRASTRUCTURE: "spec.infrastructureSpec",
+}
+
+
+class CreationBlockedError(Exception):
+    """The machine cannot be created until a user fixes a problem."""
+
+    def __init__(self, reason: MachineReason, text: str) -> None:
+        super().__init__(text)
+        self.reason = reason
+        self.text = text
+
+
+@dataclass(frozen=True, slots=True)
+class CreationPlan:
+    """The objects that make up a machine.
+
+    Attributes:
+        kinds: The model class of each part.
+        refs: The status reference of each part. Only existing objects have a UID.
+    """
+
+    kinds: Mapping[MachinePart, type[Unstructured]]
+    refs: Mapping[MachinePart, ObjectRef]
+
+    def is_recorded(self, machine: ScheduledMachine) -> bool:
+        """Return whether the status lists all parts. A reference stored before the object had a UID also counts."""
+        status = machine.status
+        recorded = {
+            MachinePart.BOOTSTRAP: status.bootstrap_ref,
+            MachinePart.INFRASTRUCTURE: status.infrastructure_ref,
+            MachinePart.MACHINE: status.machine_ref,
+        }
+        return all(recorded[part] in (ref, ref.model_copy(update={"uid": ""})) for part, ref in self.refs.items())
+
+    def with_created(self, part: MachinePart, obj: Unstructured) -> CreationPlan:
+        """Return a copy of the plan that refers to a newly created object."""
+        return replace(self, refs={**self.refs, part: object_ref(obj)})
+
+    def apply_to(self, refs: MachineRefs) -> MachineRefs:
+        """Return `refs` with the references of the three parts taken from this plan."""
+        return replace(
+            refs,
+            bootstrap=self.refs[MachinePart.BOOTSTRAP],
+            infrastructure=self.refs[MachinePart.INFRASTRUCTURE],
+            machine=self.refs[MachinePart.MACHINE],
+        )
+
+
+def part_template(machine: ScheduledMachine, part: MachinePart) -> EmbeddedObject | None:
+    """Return the spec's template for the bootstrap or infrastructure part."""
+    return machine.spec.bootstrap_spec if part is MachinePart.BOOTSTRAP else machine.spec.infrastructure_spec
+
+
+def plan_creation(discovery: KindDiscovery, machine: ScheduledMachine, objects: CapiObjects) -> CreationPlan:
+    """Choose the kind of each part. An existing part keeps its kind, even if the spec has changed.
+
+    Raises:
+        CreationBlockedError: A kind is not allowed or not served, or the Cluster is missing or being deleted.
+        ApiError: A request failed.
+    """
+    chosen: dict[MachinePart, type[Unstructured]] = {}
+    refs: dict[MachinePart, ObjectRef] = {}
+    for part in MachinePart:
+        existing = objects.part(part)
+        if existing is not None:
+            chosen[part], refs[part] = type(existing), object_ref(existing)
+            continue
+        kind = chosen[part] = (
+            _machine_kind(discovery, machine) if part is MachinePart.MACHINE else _part_kind(discovery, machine, part)
+        )
+        resource = kind.resource
+        refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=object_name(machine))
+    return CreationPlan(chosen, refs)
+
+
+def _machine_kind(discovery: KindDiscovery, machine: ScheduledMachine) -> type[Unstructured]:
+    kind = discovery.machine_kind()
+    if kind is None:
+        text = f"Cluster API is not installed: Machine is served in none of {', '.join(MACHINE_VERSIONS)}"
+        raise CreationBlockedError(MachineReason.BACKEND_NOT_INSTALLED, text)
+    problem = _cluster_problem(discovery, machine, kind.resource.version)
+    if problem:
+        raise CreationBlockedError(MachineReason.MACHINE_CREATION_FAILED, problem)
+    return kind
+
+
+def _cluster_problem(discovery: KindDiscovery, machine: ScheduledMachine, version: str) -> str:
+    """Return why no Machine can be added to the Cluster, or "" if one can.
+
+    Cluster API cannot delete a Machine whose Cluster is gone, and cannot finish deleting a Cluster while new Machines
+    keep appearing.
+    """
+    kind, name = discovery.find(CORE_GROUP, "Cluster", version), machine.spec.cluster_name or ""
+    if kind is None:
+        return ""
+    try:
+        cluster = discovery.get_object(kind, name, machine.namespace)
+    except ForbiddenError:
+        return ""  # The RBAC roles are from an older version, so the Cluster cannot be checked.
+    if cluster is None:
+        return f'spec.clusterName: there is no Cluster "{name}" in namespace "{machine.namespace}": create it'
+    return f'Cluster "{name}" is being deleted: no machine is made in it any more' if cluster.deleting else ""
+
+
+def _part_kind(discovery: KindDiscovery, machine: ScheduledMachine, part: MachinePart) -> type[Unstructured]:
+    template = part_template(machine, part)
+    if template is None or not is_allowed_group(template, ALLOWED_GROUPS[part]):
+        text = f"{_SPEC_FIELDS[part]}.apiVersion: its group must be one of {', '.join(sorted(ALLOWED_GROUPS[part]))}"
+        raise CreationBlockedError(MachineReason.INVALID_SPEC, text)
+    group, version = split_api_version(template.api_version)
+    served = discovery.find(group, template.kind, version)
+    if served is None or served.resource.version != version or not served.resource.namespaced:
+        served_versions = ", ".join(discovery.versions(group, template.kind))
+        hint = f"it is served in {served_versions}" if served_versions else "install its provider, or correct the name"
+        text = f"{_SPEC_FIELDS[part]}: {template.kind} is not served in {template.api_version}: {hint}"
+        raise CreationBlockedError(MachineReason.KIND_NOT_SERVED, text)
+    return served
+
+
+_MIN_BACKOFF: Final = timedelta(seconds=10)
+_MAX_BACKOFF: Final = timedelta(minutes=5)
+
+
+@dataclass(frozen=True, slots=True)
+class CreationFailure:
+    """The last failed creation attempt and the time of the next retry."""
+
+    reason: MachineReason
+    text: str
+    retry_at: datetime
+    generation: int | None
+    count: int
+
+
+class CreationBackoff:
+    """Exponential backoff per ScheduledMachine, from 10 seconds to 5 minutes. Thread-safe.
+
+    A spec change resets the backoff. The state is in memory, so a new leader retries immediately.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._failures: dict[str, CreationFailure] = {}
+
+    def pending_failure(self, machine: ScheduledMachine, now: datetime) -> CreationFailure | None:
+        """Return the last failure if its backoff has not expired, or None if an attempt is allowed."""
+        last = self._failures.get(machine.uid)
+        if last is None or last.generation != machine.metadata.generation:
+            return None
+        # A retry time beyond the maximum backoff means that the clock has been set back.
+        return last if now < last.retry_at <= now + _MAX_BACKOFF else None
+
+    def record_failure(
+        self, machine: ScheduledMachine, reason: MachineReason, text: str, now: datetime
+    ) -> CreationFailure:
+        """Record a failed attempt and return it with its retry time."""
+        generation = machine.metadata.generation
+        with self._lock:
+            last = self._failures.get(machine.uid)
+            count = last.count + 1 if last is not None and last.generation == generation else 1
+            delay = min(_MIN_BACKOFF * 2 ** min(count - 1, 8), _MAX_BACKOFF)
+            failure = self._failures[machine.uid] = CreationFailure(reason, text, now + delay, generation, count)
+        return failure
+
+    def forget(self, machine: ScheduledMachine) -> None:
+        """Reset the backoff, because the machine was created or is no longer needed."""
+        with self._lock:
+            self._failures.pop(machine.uid, None)
+
+
+class MachineCreator:
+    """Creates the missing parts of a machine.
+
+    Args:
+        drain_timeout: Returns the drain timeout of a ScheduledMachine.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        discovery: KindDiscovery,
+        backoff: CreationBackoff,
+        drain_timeout: Callable[[ScheduledMachine], timedelta],
+    ) -> None:
+        self._client = client
+        self._discovery = discovery
+        self._backoff = backoff
+        self._drain_timeout = drain_timeout
+
+    def create(
+        self, machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
+    ) -> BackendResult:
+        """Return the plan for storing in the status. If it is already stored, create the missing parts.
+
+        Args:
+            machine: The ScheduledMachine.
+            objects: Its existing objects.
+            refs: The observed references, to which the plan is added.
+            now: The API server's time.
+
+        Raises:
+            ApiError: A request failed with a transient error.
+        """
+        failure = self._backoff.pending_failure(machine, now)
+        if failure is not None:
+            return _failure_result(failure)
+        try:
+            plan = plan_creation(self._discovery, machine, objects)
+        except CreationBlockedError as error:
+            return _failure_result(self._backoff.record_failure(machine, error.reason, error.text, now))
+        conflicting = _find_conflict(objects, plan)
+        if conflicting is not None:
+            return self._name_conflict(machine, conflicting, now)
+        if not plan.is_recorded(machine):
+            return BackendResult(done=False, refs=plan.apply_to(refs))
+        adopt_objects(self._client, machine, objects)
+        return self._create_missing(machine, objects, plan, refs, now)
+
+    def _create_missing(
+        self, machine: ScheduledMachine, objects: CapiObjects, plan: CreationPlan, refs: MachineRefs, now: datetime
+    ) -> BackendResult:
+        updated_plan = plan
+        for part in MachinePart:
+            if objects.part(part) is not None:
+                continue
+            kind = plan.kinds[part]
+            try:
+                created = self._client.create_json(kind, self._manifest(machine, part, plan), machine.namespace)
+            except AlreadyExistsError:
+                # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
+                return BackendResult(done=False, refs=updated_plan.apply_to(refs))
+            except ApiError as error:
+                if not error.refused:
+                    raise
+                text = f"{kind.resource.kind} is refused: {error.message}"
+                failure = self._backoff.record_failure(machine, MachineReason.MACHINE_CREATION_FAILED, text, now)
+                return replace(
+                    _failure_result(failure), refs=updated_plan.apply_to(refs) if updated_plan is not plan else None
+                )
+            updated_plan = updated_plan.with_created(part, created)
+        self._backoff.forget(machine)
+        return BackendResult(refs=updated_plan.apply_to(refs))
+
+    def _manifest(self, machine: ScheduledMachine, part: MachinePart, plan: CreationPlan) -> JsonObject:
+        if part is not MachinePart.MACHINE:
+            template = part_template(machine, part)
+            assert template is not None, "the plan was built from this template"
+            return part_manifest(machine, template)
+        spec = machine_spec(
+            plan.kinds[part].resource.version,
+            plan.refs[MachinePart.BOOTSTRAP],
+            plan.refs[MachinePart.INFRASTRUCTURE],
+            machine.namespace,
+            DeletionTimeouts(self._drain_timeout(machine)),
+        )
+        return machine_manifest(machine, {"clusterName": machine.spec.cluster_name, **spec})
+
+    def _name_conflict(self, machine: ScheduledMachine, conflicting: Unstructured, now: datetime) -> BackendResult:
+        """Return the result for an unrelated object that has the name of a part."""
+        name = f'{conflicting.resource.kind} "{conflicting.name}"'
+        if not conflicting.deleting:
+            text = f"{name} is there and belongs to somebody else: delete it, or rename this ScheduledMachine"
+            return _failure_result(self._backoff.record_failure(machine, MachineReason.FOREIGN_OBJECT, text, now))
+        text = f"{name} is being deleted: the machine is made when it is gone"
+        not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.NO_MACHINE, text)
+        return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=(not_ready,))
+
+
+def _find_conflict(objects: CapiObjects, plan: CreationPlan) -> Unstructured | None:
+    """Return an unrelated object with the name and kind of a part that must be created, or None."""
+    needed = [kind.resource for part, kind in plan.kinds.items() if objects.part(part) is None]
+    kinds = {(resource.group, resource.kind) for resource in needed}
+    return next((entry for entry in objects.foreign if (entry.resource.group, entry.resource.kind) in kinds), None)
+
+
+def _failure_result(failure: CreationFailure) -> BackendResult:
+    not_ready = new_condition(MachineCondition.MACHINE_READY, False, failure.reason, failure.text)
+    return BackendResult(
+        done=False, requeue_at=failure.retry_at, conditions=(not_ready,), error=failure.text, reason=failure.reason
+    )

@@ -1,0 +1,218 @@
+"""Removes a Cluster API machine: drains the node, deletes the Machine, and then deletes the other parts.
+
+The order is strict, because deleting the infrastructure object first would remove the machine during its drain. Objects
+with another ScheduledMachine's UID are never deleted. Removal can resume after a crash at any point:
+
+- After a part was adopted, it is found by its annotation.
+- After the cordon, the drain continues with the same start time.
+- After the Machine's timeouts and annotations were patched, the Machine is deleted.
+- After the Machine's deletion started, the other parts wait until it is gone.
+- After a part's deletion started, the removal waits until it is gone.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Drain
+from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
+from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
+from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
+from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, DeletionTimeouts
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.backend.base import RemovalRequest
+    from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
+    from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+
+_DRAIN_POLL_INTERVAL: Final = timedelta(seconds=1)
+_BLOCKED_RETRY_DELAY: Final = timedelta(seconds=15)
+_MAX_LISTED_PODS: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class PendingDrain:
+    """An unfinished drain: when to continue, and a message for the status."""
+
+    requeue_at: datetime
+    text: str
+
+
+class CapiNodeDrainer:
+    """Cordons and drains a node before its Machine is deleted.
+
+    The operator does this itself, because Cluster API's drain can wait indefinitely for a PodDisruptionBudget.
+    """
+
+    def __init__(self, node_patcher: NodeWriter, drainer: PodEvictor) -> None:
+        self._node_patcher = node_patcher
+        self._drainer = drainer
+
+    def drain(
+        self, machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
+    ) -> PendingDrain | None:
+        """Advance the drain by one step. Return None when it has finished or timed out.
+
+        Raises:
+            ConflictError: The node has changed since it was read.
+            ApiError: The pods cannot be listed.
+        """
+        deadline = removal.drain_start + removal.drain_timeout
+        if now >= deadline and is_unschedulable(node):
+            return None
+        start = removal.drain_start
+        node, denial = self._node_patcher.try_apply(node, with_uid_annotation(node, machine, drain_patch(node, start)))
+        if now >= deadline:
+            return None  # Cordon even without a drain, because the node may outlive its Machine and would accept pods.
+        if not is_unschedulable(node):
+            # Evicted pods could be rescheduled to the same node.
+            reason = denial.message if denial else "its cordon did not hold"
+            return PendingDrain(
+                min(deadline, now + _BLOCKED_RETRY_DELAY),
+                _drain_message(node, f"it cannot be cordoned: {reason}", deadline),
+            )
+        progress = self._drainer.step(node, start, Drain(timeout=removal.drain_timeout, force=False))
+        if progress.done:
+            return None
+        more = len(progress.blocking_pods) - _MAX_LISTED_PODS
+        pods = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) + (f" and {more} more" if more > 0 else "")
+        delay = _BLOCKED_RETRY_DELAY if progress.all_denied else _DRAIN_POLL_INTERVAL
+        return PendingDrain(min(deadline, now + delay), _drain_message(node, pods or "its pods leave", deadline))
+
+
+def _drain_message(node: CoreNode, detail: str, deadline: datetime) -> str:
+    return (
+        f"node {node.name} is drained: {detail}; at {format_time(deadline)} the machine leaves with what is left there"
+    )
+
+
+log = structlog.get_logger(__name__)
+
+STUCK_AFTER: Final = timedelta(minutes=10)
+"""A deletion that takes longer than this is reported as stuck."""
+_DENIED_RETRY_DELAY: Final = timedelta(minutes=1)
+
+
+def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ...]:
+    """Return the owned objects that have been terminating for at least `STUCK_AFTER`."""
+    return tuple(
+        obj
+        for _, obj in objects.owned
+        if obj.metadata.deletion_timestamp is not None and now >= obj.metadata.deletion_timestamp + STUCK_AFTER
+    )
+
+
+def is_abandoned(machine: ScheduledMachine) -> bool:
+    """Return whether a user has allowed the ScheduledMachine's deletion to finish while its objects remain."""
+    return machine.deleting and machine.metadata.annotations.get(ANNOTATION_ABANDON) == machine.uid
+
+
+def abandon_hint(machine: ScheduledMachine) -> str:
+    """Return a message suffix that explains the abandon annotation, or "" if the object is not being deleted."""
+    if not machine.deleting:
+        return ""
+    return f"; annotation {ANNOTATION_ABANDON}: {machine.uid} lets this ScheduledMachine go without it"
+
+
+class MachineDeleter:
+    """Deletes the Cluster API objects that belong to a ScheduledMachine."""
+
+    def __init__(self, client: Client, drainer: CapiNodeDrainer) -> None:
+        self._client = client
+        self._drainer = drainer
+
+    def remove(
+        self, machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        """Advance the removal by one step. The result is `done` when no objects remain or they were abandoned.
+
+        Raises:
+            ApiError: A request failed with a transient error.
+        """
+        if not objects.owned or (is_abandoned(machine) and stuck_objects(objects, now)):
+            return BackendResult()
+        try:
+            return self._advance(machine, objects, removal, now)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            if is_abandoned(machine):
+                return BackendResult()
+            text = f"the machine's removal is refused: {error.message}{abandon_hint(machine)}"
+            not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.DELETION_STUCK, text)
+            return BackendResult(done=False, requeue_at=now + _DENIED_RETRY_DELAY, conditions=(not_ready,), error=text)
+
+    def _advance(
+        self, machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        adopt_objects(self._client, machine, objects)
+        capi_machine = objects.machine
+        if capi_machine is None:
+            for _, part in objects.owned:
+                self._delete(part)
+            return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
+        if now < removal.drain_start and not capi_machine.deleting:
+            return BackendResult(done=False, requeue_at=removal.drain_start)
+        if objects.node is not None:
+            pending_drain = self._drainer.drain(machine, objects.node, removal, now)
+            if pending_drain is not None:
+                text = pending_drain.text
+                not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)
+                return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
+        # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.
+        skip_drain = not objects.in_other_cluster or not removal.drain_timeout
+        self._prepare_for_deletion(capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=skip_drain)
+        self._delete(capi_machine)
+        return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
+
+    def _prepare_for_deletion(
+        self, capi_machine: Unstructured, timeouts: DeletionTimeouts, *, skip_drain: bool
+    ) -> None:
+        """Set the Machine's timeouts and optionally skip Cluster API's drain, even if its deletion has started."""
+        patch: JsonObject = {}
+        annotations = {SKIP_DRAIN: "true", SKIP_DETACH: "true"} if skip_drain else {}
+        missing = {key: text for key, text in annotations.items() if key not in capi_machine.metadata.annotations}
+        if missing:
+            patch["metadata"] = {"annotations": missing}
+        timeout_patch = timeouts.spec_patch(capi_machine)
+        if timeout_patch:
+            patch["spec"] = timeout_patch
+        if not patch:
+            return
+        patch["metadata"] = {**patch.get("metadata", {}), "uid": capi_machine.uid}
+        try:
+            self._client.patch(type(capi_machine), capi_machine.name, capi_machine.namespace, MergePatch(patch))
+        except ApiError as error:
+            if not error.refused:
+                raise
+            # A Machine that cannot be patched can still be deleted.
+            log.warning(
+                "cannot patch the Machine, its deletion may be delayed",
+                machine=capi_machine.name,
+                because=error.message,
+            )
+
+    def _delete(self, obj: Unstructured) -> None:
+        if obj.deleting:
+            return
+        try:
+            self._client.delete(type(obj), obj.name, obj.namespace, uid=obj.uid)
+        except NotFoundError:
+            return

@@ -1,0 +1,191 @@
+"""Finds the Cluster API objects of a ScheduledMachine, and adopts those that finos/5-spot created.
+
+The objects are read from the API server on every reconcile. Their name is derived from the ScheduledMachine, but the
+kinds in its spec may have changed since they were created. Each part is therefore looked up under the kinds in the
+Machine, in the status and in the current spec.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.schedule.backend.capi.discovery import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    MachinePart,
+    belongs_to,
+    has_uid_annotation,
+    is_allowed_group,
+    is_node_of_machine,
+    machine_node_name,
+    object_name,
+    owners_without_schedule,
+    referenced_kinds,
+    split_api_version,
+    uid_metadata,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
+
+ALLOWED_GROUPS: Final = {MachinePart.BOOTSTRAP: BOOTSTRAP_GROUPS, MachinePart.INFRASTRUCTURE: INFRASTRUCTURE_GROUPS}
+"""The API groups that are allowed for each part."""
+POLL_INTERVAL: Final = timedelta(seconds=5)
+"""Poll interval while objects are being created or deleted. Their kinds are dynamic and are not watched."""
+
+
+@dataclass(frozen=True, slots=True)
+class CapiObjects:
+    """The existing objects of a ScheduledMachine.
+
+    Attributes:
+        owned: The parts that belong to it, in creation order. There is one of each, unless a user created more.
+        foreign: Objects that have the expected name but do not belong to it.
+        node: The Machine's node, if it is in this cluster.
+        node_name: The node name in the Machine's status. The node may be in another cluster.
+        leftover_node: A node that an earlier Machine left behind and that still has the ScheduledMachine's UID. Cluster
+            API does not delete the nodes of a Cluster whose control plane it does not know, and the kubelet may still
+            be running.
+    """
+
+    owned: tuple[tuple[MachinePart, Unstructured], ...] = ()
+    foreign: tuple[Unstructured, ...] = ()
+    node: CoreNode | None = None
+    node_name: str = ""
+    leftover_node: CoreNode | None = None
+
+    def part(self, part: MachinePart) -> Unstructured | None:
+        """Return the first owned object of the given part, or None."""
+        return next((obj for obj_part, obj in self.owned if obj_part is part), None)
+
+    @property
+    def machine(self) -> Unstructured | None:
+        """The Cluster API Machine, or None."""
+        return self.part(MachinePart.MACHINE)
+
+    @property
+    def in_other_cluster(self) -> bool:
+        """Whether the Machine's node is in another cluster, where the operator cannot reach it."""
+        return bool(self.node_name) and self.node is None
+
+
+class CapiObjectFinder:
+    """Looks up the objects of a ScheduledMachine.
+
+    Args:
+        get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
+    """
+
+    def __init__(self, discovery: KindDiscovery, get_node: Callable[[str], CoreNode | None]) -> None:
+        self._discovery = discovery
+        self._get_node = get_node
+
+    def find(self, machine: ScheduledMachine) -> CapiObjects:
+        """Return the parts and the node of the ScheduledMachine.
+
+        Raises:
+            ApiError: A request failed.
+        """
+        name, namespace = object_name(machine), machine.namespace
+        owned: list[tuple[MachinePart, Unstructured]] = []
+        foreign: list[Unstructured] = []
+        kind = self._discovery.machine_kind()
+        capi_machine = self._discovery.get_object(kind, name, namespace) if kind else None
+        if capi_machine is not None and not belongs_to(capi_machine, machine):
+            foreign.append(capi_machine)
+            capi_machine = None
+        for part in (MachinePart.BOOTSTRAP, MachinePart.INFRASTRUCTURE):
+            for candidate in self._candidate_kinds(machine, part, capi_machine):
+                obj = self._discovery.get_object(candidate, name, namespace)
+                if obj is None:
+                    continue
+                if belongs_to(obj, machine, capi_machine.uid if capi_machine else None):
+                    owned.append((part, obj))
+                else:
+                    foreign.append(obj)
+        if capi_machine is None:
+            return CapiObjects(tuple(owned), tuple(foreign), leftover_node=self._find_leftover_node(machine, ""))
+        current_node_name = machine_node_name(capi_machine)
+        node = self._get_node(current_node_name) if current_node_name else None
+        local_node = node if node is not None and is_node_of_machine(capi_machine, node) else None
+        return CapiObjects(
+            (*owned, (MachinePart.MACHINE, capi_machine)),
+            tuple(foreign),
+            local_node,
+            current_node_name,
+            self._find_leftover_node(machine, current_node_name),
+        )
+
+    def _candidate_kinds(
+        self, machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None
+    ) -> Iterator[type[Unstructured]]:
+        """Yield each kind that the part could have, without duplicates."""
+        spec, is_bootstrap = machine.spec, part is MachinePart.BOOTSTRAP
+        status = machine.status
+        recorded = status.bootstrap_ref if is_bootstrap else status.infrastructure_ref
+        template = spec.bootstrap_spec if is_bootstrap else spec.infrastructure_spec
+        candidates = [referenced_kinds(capi_machine)[0 if is_bootstrap else 1]] if capi_machine is not None else []
+        for entry in (recorded, template):
+            if entry is not None and is_allowed_group(entry, ALLOWED_GROUPS[part]):
+                group, version = split_api_version(entry.api_version)
+                candidates.append((group, entry.kind, version))
+        seen = set()
+        for group, kind, version in candidates:
+            if group in ALLOWED_GROUPS[part] and (group, kind) not in seen:
+                seen.add((group, kind))
+                served = self._discovery.find(group, kind, version)
+                if served is not None and served.resource.namespaced:
+                    yield served
+
+    def _find_leftover_node(self, machine: ScheduledMachine, current_node_name: str) -> CoreNode | None:
+        """Return the node in the status if the Machine does not refer to it and it has this ScheduledMachine's UID.
+
+        The annotation on the node is authoritative, because the status can be edited.
+        """
+        node_ref = machine.status.node_ref
+        node = self._get_node(node_ref.name) if node_ref is not None and node_ref.name != current_node_name else None
+        if node is None or node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != machine.uid:
+            return None
+        return node
+
+
+log = structlog.get_logger(__name__)
+
+
+def adopt_objects(client: Client, machine: ScheduledMachine, objects: CapiObjects) -> None:
+    """Add the UID annotation to objects that finos/5-spot created, and remove the ScheduledMachine as their owner.
+
+    Without the annotation, a part could not be recognized once its Machine is gone. A denied patch is only logged,
+    because parts that the Machine owns are garbage collected with it anyway.
+
+    Raises:
+        ApiError: A patch failed with a transient error.
+    """
+    for _, obj in objects.owned:
+        metadata = {} if has_uid_annotation(obj) else uid_metadata(machine)
+        owners = owners_without_schedule(obj, machine)
+        if owners is not None:
+            metadata = {
+                **metadata,
+                "ownerReferences": owners or None,
+                "resourceVersion": obj.metadata.resource_version,
+            }
+        if not metadata:
+            continue
+        metadata = {**metadata, "uid": obj.uid}
+        try:
+            client.patch(type(obj), obj.name, obj.namespace, MergePatch({"metadata": metadata}))
+        except ApiError as error:
+            if not error.refused:
+                raise
+            log.warning("cannot adopt object", kind=obj.resource.kind, name=obj.name, because=error.message)

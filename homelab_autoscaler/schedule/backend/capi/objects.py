@@ -1,0 +1,256 @@
+"""Builds and inspects the Cluster API objects of a ScheduledMachine.
+
+An object belongs to a ScheduledMachine if it has its UID annotation. Objects that finos/5-spot created have no
+annotation and are recognized by their owner reference, or by name and label if they have no owner. Other objects with
+the same name are never modified.
+
+This is also the only module that handles the differences between the Machine versions:
+
+- References have apiVersion, kind, name and namespace in v1beta1, and apiGroup, kind and name in v1beta2.
+- Timeouts look like `nodeDrainTimeout: 5m0s` in v1beta1 and `deletion.nodeDrainTimeoutSeconds: 300` in v1beta2.
+- `status.nodeRef` only has a UID if the object is stored as v1beta1.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, Final
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef
+from homelab_api.meta import format_duration, parse_duration
+from homelab_autoscaler.claim.names import label_value
+
+if TYPE_CHECKING:
+    from collections.abc import Container
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, ScheduledMachine
+    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
+
+LABEL_CLUSTER: Final = "cluster.x-k8s.io/cluster-name"
+"""Cluster API's label for the cluster that an object belongs to."""
+LABEL_MANAGED_BY: Final = "app.kubernetes.io/managed-by"
+
+
+class MachinePart(StrEnum):
+    """The three objects that make up a Cluster API machine, in creation order."""
+
+    BOOTSTRAP = "bootstrap"
+    INFRASTRUCTURE = "infrastructure"
+    MACHINE = "machine"
+
+
+def object_name(machine: ScheduledMachine) -> str:
+    """Return the name shared by all objects of the ScheduledMachine."""
+    return machine.name
+
+
+def part_manifest(machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
+    """Return the manifest of a bootstrap or infrastructure object. Cluster API makes the Machine its owner."""
+    return {"metadata": _common_metadata(machine), "spec": template.spec}
+
+
+def machine_manifest(machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
+    """Return the manifest of the Machine.
+
+    It has no owner reference, for the reason given in `owners_without_schedule`. The ScheduledMachine's finalizer
+    ensures its deletion instead.
+    """
+    template = machine.spec.machine_template
+    common = _common_metadata(machine)
+    metadata = {
+        **common,
+        "labels": {**(template.labels if template else {}), **common["labels"]},
+        "annotations": {**(template.annotations if template else {}), **common["annotations"]},
+    }
+    return {"metadata": metadata, "spec": spec}
+
+
+def belongs_to(obj: KubeObject, machine: ScheduledMachine, machine_uid: str | None = None) -> bool:
+    """Return whether the object was created for this ScheduledMachine.
+
+    Args:
+        obj: An object of any kind.
+        machine: The ScheduledMachine.
+        machine_uid: The UID of its Cluster API Machine, if that exists. Objects that the Machine owns also count.
+    """
+    annotated_uid = obj.metadata.annotations.get(ANNOTATION_MACHINE_UID)
+    if annotated_uid is not None:
+        return annotated_uid == machine.uid
+    owner = obj.metadata.controller_owner()
+    if owner is not None:
+        return owner.uid in {machine.uid, machine_uid}
+    has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == machine.name
+    return has_label and not obj.metadata.owner_references and obj.name == object_name(machine)
+
+
+def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[JsonObject] | None:
+    """Return the object's owner references without the ScheduledMachine, or None if it is not an owner.
+
+    The ScheduledMachine must not own its objects. On foreground deletion (`kubectl delete --cascade=foreground`, Argo
+    CD), the garbage collector would delete the Machine and its infrastructure at once, while pods are still running.
+    `blockOwnerDeletion: false` does not help, because kube-controller-manager still deletes the dependents first.
+    """
+    owners = obj.metadata.owner_references
+    remaining = [owner for owner in owners if owner.uid != machine.uid]
+    return [owner.to_json() for owner in remaining] if len(remaining) < len(owners) else None
+
+
+def has_uid_annotation(obj: KubeObject) -> bool:
+    """Return whether the object has the UID annotation of any ScheduledMachine."""
+    return ANNOTATION_MACHINE_UID in obj.metadata.annotations
+
+
+def uid_metadata(machine: ScheduledMachine) -> JsonObject:
+    """Return the metadata that identifies an object as belonging to the ScheduledMachine."""
+    return {"annotations": {ANNOTATION_MACHINE_UID: machine.uid}}
+
+
+def object_ref(obj: KubeObject) -> ObjectRef:
+    """Return a reference to the object for the status."""
+    resource = obj.resource
+    return ObjectRef(api_version=resource.api_version, kind=resource.kind, name=obj.name, uid=obj.uid)
+
+
+def split_api_version(api_version: str) -> tuple[str, str]:
+    """Split an apiVersion into group and version."""
+    group, _, version = api_version.rpartition("/")
+    return group, version
+
+
+def is_allowed_group(ref: ObjectRef | EmbeddedObject | None, groups: Container[str]) -> bool:
+    """Return whether the reference is in one of the API groups.
+
+    This stops the author of a ScheduledMachine from using the operator's permissions on other kinds.
+    """
+    return ref is not None and split_api_version(ref.api_version)[0] in groups
+
+
+def _common_metadata(machine: ScheduledMachine) -> JsonObject:
+    labels = {
+        LABEL_SCHEDULED_MACHINE: label_value(machine.name, machine.uid),
+        LABEL_CLUSTER: machine.spec.cluster_name or "",
+        LABEL_MANAGED_BY: names.FIELD_MANAGER,
+    }
+    return {"name": object_name(machine), "namespace": machine.namespace, "labels": labels, **uid_metadata(machine)}
+
+
+SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"
+"""Machine annotation that stops Cluster API from draining the node."""
+SKIP_DETACH: Final = "machine.cluster.x-k8s.io/exclude-wait-for-node-volume-detach"
+"""Machine annotation that stops Cluster API from waiting for volumes to detach."""
+_MIN_DRAIN_TIMEOUT: Final = timedelta(seconds=1)
+"""Cluster API treats a timeout of 0 as unlimited."""
+_V1BETA1: Final = "v1beta1"
+
+
+@dataclass(frozen=True, slots=True)
+class DeletionTimeouts:
+    """Cluster API's timeouts for the steps of deleting a Machine."""
+
+    drain: timedelta
+    volume_detach: timedelta = timedelta(minutes=5)
+    node_deletion: timedelta = timedelta(seconds=10)
+
+    def to_spec(self, version: str) -> JsonObject:
+        """Return the timeouts as fields of a Machine spec in the given API version."""
+        durations = {
+            "nodeDrainTimeout": max(self.drain, _MIN_DRAIN_TIMEOUT),
+            "nodeVolumeDetachTimeout": self.volume_detach,
+            "nodeDeletionTimeout": self.node_deletion,
+        }
+        if version == _V1BETA1:
+            return {name: format_duration(value) for name, value in durations.items()}
+        return {"deletion": {f"{name}Seconds": int(value.total_seconds()) for name, value in durations.items()}}
+
+    def spec_patch(self, capi_machine: Unstructured) -> JsonObject:
+        """Return a merge patch for the Machine's spec that sets these timeouts, or {} if they are already set."""
+        desired = self.to_spec(capi_machine.resource.version)
+        if capi_machine.resource.version == _V1BETA1:
+            return {
+                name: text for name, text in desired.items() if not _is_same_duration(capi_machine.spec.get(name), text)
+            }
+        return {} if desired["deletion"].items() <= _as_dict(capi_machine.spec.get("deletion")).items() else desired
+
+
+def machine_spec(
+    version: str, bootstrap: ObjectRef, infrastructure: ObjectRef, namespace: str, timeouts: DeletionTimeouts
+) -> JsonObject:
+    """Return the spec of a new Machine, except for `clusterName`."""
+
+    def spec_reference(reference: ObjectRef) -> JsonObject:
+        if version == _V1BETA1:
+            api_fields = {"apiVersion": reference.api_version, "namespace": namespace}
+        else:
+            api_fields = {"apiGroup": split_api_version(reference.api_version)[0]}
+        return {**api_fields, "kind": reference.kind, "name": reference.name}
+
+    return {
+        "bootstrap": {"configRef": spec_reference(bootstrap)},
+        "infrastructureRef": spec_reference(infrastructure),
+        **timeouts.to_spec(version),
+    }
+
+
+def referenced_kinds(capi_machine: Unstructured) -> tuple[tuple[str, str, str], tuple[str, str, str]]:
+    """Return (group, kind, version) of the Machine's bootstrap and infrastructure references. "" where unset."""
+
+    def parse(reference: JsonObject) -> tuple[str, str, str]:
+        group, version = split_api_version(str(reference.get("apiVersion") or ""))
+        return str(reference.get("apiGroup") or group), str(reference.get("kind") or ""), version
+
+    bootstrap = _as_dict(_as_dict(capi_machine.spec.get("bootstrap")).get("configRef"))
+    return parse(bootstrap), parse(_as_dict(capi_machine.spec.get("infrastructureRef")))
+
+
+def machine_node_name(capi_machine: Unstructured) -> str:
+    """Return the name of the Machine's node, or "" if it has none yet."""
+    return str(_as_dict(capi_machine.status.get("nodeRef")).get("name") or "")
+
+
+def machine_provider_id(capi_machine: Unstructured) -> str:
+    """Return the Machine's provider ID, or "" if it has none yet."""
+    return str(capi_machine.spec.get("providerID") or "")
+
+
+def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
+    """Return whether the node belongs to the Machine. The name is not enough, as another cluster may reuse it."""
+    uid = _as_dict(capi_machine.status.get("nodeRef")).get("uid")
+    return bool(uid and uid == node.uid) or bool(
+        machine_provider_id(capi_machine) and machine_provider_id(capi_machine) == node.spec.provider_id
+    )
+
+
+def status_summary(obj: Unstructured) -> str:
+    """Return the phase and the most relevant status message of a Cluster API object, or "" if it has neither."""
+    status = obj.status
+    deprecated = _as_dict(_as_dict(status.get("deprecated")).get(_V1BETA1))
+    conditions = {str(entry.get("type")): entry for entry in status.get("conditions") or [] if isinstance(entry, dict)}
+    texts = [
+        status.get("failureMessage") or deprecated.get("failureMessage"),
+        conditions.get("Deleting", {}).get("message") if obj.deleting else None,
+        conditions.get("Ready", {}).get("message"),
+    ]
+    phase = str(status.get("phase") or "")
+    return ": ".join(part for part in (phase, next((_one_line(str(text)) for text in texts if text), "")) if part)
+
+
+def _one_line(text: str) -> str:
+    """Join the bullet list that newer Cluster API versions use in messages into one line."""
+    return "; ".join(filter(None, (line.strip().removeprefix("* ") for line in text.splitlines())))
+
+
+def _is_same_duration(current: object, desired: str) -> bool:
+    try:
+        return isinstance(current, str) and parse_duration(current) == parse_duration(desired)
+    except ValueError:
+        return False
+
+
+def _as_dict(value: Any) -> JsonObject:
+    """Return the value if it is a dict, otherwise {}. Objects written by other controllers can have any shape."""
+    return value if isinstance(value, dict) else {}

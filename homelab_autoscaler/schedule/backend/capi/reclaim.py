@@ -1,0 +1,127 @@
+"""Reclaims a Cluster API machine for its owner.
+
+The request is first copied to the ScheduledMachine's status, because the node and its annotations are deleted along the
+way. Then the pods are deleted, the schedule is disabled, and the Machine is deleted without a Cluster API drain. A node
+that outlives its Machine stays cordoned until the machine returns, because its kubelet could still accept pods.
+
+See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Sequence of operations".
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
+from homelab_autoscaler.reclaim.auto_return import new_reclaim_status, with_disabled_generation
+from homelab_autoscaler.reclaim.request import clear_request, set_request_time
+from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause, RemovalRequest
+from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
+from homelab_autoscaler.slot.reclaim_request import ReclaimRequest, read_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+    from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
+    from homelab_autoscaler.reclaim.eject import ReclaimProtection
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter
+    from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+
+
+def _unfinished_request(machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
+    """Return the unfinished request from the status, or else a new request from the node, or None."""
+    record = machine.status.reclaim
+    if record is not None and record.handled_at is None:
+        return ReclaimRequest(record.node_name, record.node_uid, record.requested_at, record.reason)
+    request = read_reclaim_request(node)
+    return None if request is None or _is_recorded(machine, request) else request
+
+
+def _is_recorded(machine: ScheduledMachine, request: ReclaimRequest) -> bool:
+    record = machine.status.reclaim
+    return record is not None and (record.node_uid, record.requested_at) == (request.node_uid, request.requested_at)
+
+
+class CapiReclaimer:
+    """Carries out reclaim requests for Cluster API machines."""
+
+    def __init__(
+        self,
+        *,
+        client: Client,
+        node_patcher: NodeWriter,
+        drainer: PodEvictor,
+        deleter: MachineDeleter,
+        disabler: ScheduleDisabler,
+        agent_config: AgentConfigWriter,
+        protection: ReclaimProtection,
+        managed_by_slot: Callable[[CoreNode], bool],
+        force_after: timedelta,
+    ) -> None:
+        self._client = client
+        self._node_patcher = node_patcher
+        self._drainer = drainer
+        self._deleter = deleter
+        self._disabler = disabler
+        self._agent_config = agent_config
+        self._protection = protection
+        self._managed_by_slot = managed_by_slot
+        self._force_after = force_after
+
+    def pending_request(self, machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
+        """Return the request to carry out, or None. New requests on protected or slot-managed nodes are ignored."""
+        eligible = node is not None and not self._managed_by_slot(node) and not self._protection.protection_reason(node)
+        return _unfinished_request(machine, node if eligible else None)
+
+    def reclaim(
+        self, machine: ScheduledMachine, objects: CapiObjects, request: ReclaimRequest, now: datetime
+    ) -> BackendResult:
+        """Advance the reclaim by one step. The result is `done` when the reclaim is complete."""
+        node = next(
+            (
+                candidate
+                for candidate in (objects.node, objects.leftover_node)
+                if candidate is not None and candidate.uid == request.node_uid
+            ),
+            None,
+        )
+        if not request.has_timestamp and node is not None:
+            set_request_time(self._client, node, now)
+            return BackendResult(done=False, requeue_at=now)
+        if not _is_recorded(machine, request):
+            return BackendResult(done=False, requeue_at=now, reclaim=new_reclaim_status(machine, request, now))
+        if node is not None:
+            self._agent_config.sync(node, ())
+            patch = with_uid_annotation(node, machine, reclaim_patch(node, "NoSchedule"))
+            node, _ = self._node_patcher.try_apply(node, patch)
+            self._drainer.eject(node, self._protection.is_own_pod, self._force_after)
+            if objects.node is not None and objects.node.uid == node.uid:
+                objects = replace(objects, node=node)  # Pass on the patched node, so that the removal sees the cordon.
+        assert machine.status.reclaim is not None
+        record = with_disabled_generation(machine, machine.status.reclaim)
+        # Disable only once. After that, a missing annotation means that a user has returned the machine.
+        if record.disabled_generation is None:
+            self._disabler.disable(machine, request.identity, request.reason)
+        result = self._deleter.remove(machine, objects, RemovalRequest(RemovalCause.KILL_SWITCH, now, timedelta()), now)
+        if node is not None and node.name == self._protection.own_node:
+            # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
+            self._drainer.eject(node, lambda _: False, self._force_after)
+        if not result.done:
+            return replace(result, error="", reclaim=record)
+        if node is not None:
+            clear_request(self._client, node)
+        return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
+
+    def clear_handled_request(self, machine: ScheduledMachine, node: CoreNode) -> None:
+        """Remove the annotations of an already handled request from a node that is back in the cluster."""
+        request = read_reclaim_request(node)
+        if request is not None and _is_recorded(machine, request):
+            clear_request(self._client, node)

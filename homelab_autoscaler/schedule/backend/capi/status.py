@@ -1,0 +1,103 @@
+"""Derives the status references and the MachineReady condition from a machine's Cluster API objects."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.schedule.backend.base import MachineRefs
+from homelab_autoscaler.schedule.backend.capi.delete import abandon_hint, stuck_objects
+from homelab_autoscaler.schedule.backend.capi.node import applied_taints
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    MachinePart,
+    machine_provider_id,
+    object_ref,
+    status_summary,
+)
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
+    from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+
+
+def status_refs(machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
+    """Return the references to store in the status.
+
+    While any part exists, the stored references of the missing parts are kept. They show what was about to be created
+    and whether a Machine ever existed.
+    """
+    status = machine.status
+    capi_machine, node = objects.machine, objects.node or objects.leftover_node
+
+    def ref(part: MachinePart, previous: ObjectRef | None) -> ObjectRef | None:
+        existing = objects.part(part)
+        return object_ref(existing) if existing is not None else previous if objects.owned else None
+
+    return MachineRefs(
+        node=_node_ref(objects),
+        provider_id=machine_provider_id(capi_machine) if capi_machine is not None else "",
+        machine=ref(MachinePart.MACHINE, status.machine_ref),
+        bootstrap=ref(MachinePart.BOOTSTRAP, status.bootstrap_ref),
+        infrastructure=ref(MachinePart.INFRASTRUCTURE, status.infrastructure_ref),
+        taints=applied_taints(node) if node is not None else (),
+    )
+
+
+def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
+    """Return the MachineReady condition."""
+    overdue = stuck_objects(objects, now)
+    if overdue:
+        return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(machine, overdue[0]))
+    capi_machine = objects.machine
+    if capi_machine is None:
+        leftover_note = f"; its node {objects.leftover_node.name} is left behind" if objects.leftover_node else ""
+        return _condition(False, MachineReason.NO_MACHINE, f"there is no Machine{leftover_note}")
+    if capi_machine.deleting or not objects.node_name:
+        state = "is being deleted" if capi_machine.deleting else "has no node yet"
+        cluster = capi_machine.spec.get("clusterName")
+        hint = f'Cluster API has not begun: is there a Cluster "{cluster}" in this namespace, and not paused?'
+        return _condition(
+            False,
+            MachineReason.MACHINE_NOT_READY,
+            f'Machine "{capi_machine.name}" {state} ({status_summary(capi_machine) or hint})',
+        )
+    if objects.node is None:
+        text = (
+            f'node {objects.node_name} of Machine "{capi_machine.name}" is not one of this cluster: the schedule is followed, '
+            "and Cluster API drains the node"
+        )
+        return _condition(None, MachineReason.WORKLOAD_CLUSTER, text)
+    if observed_power(objects.node) is not PowerState.ON:
+        return _condition(False, MachineReason.NODE_NOT_READY, f"node {objects.node.name} is not ready")
+    return _condition(True, MachineReason.MACHINE_READY, f"node {objects.node.name} serves")
+
+
+def _stuck_message(machine: ScheduledMachine, obj: Unstructured) -> str:
+    since = obj.metadata.deletion_timestamp
+    finalizers = f", held by finalizers {', '.join(obj.metadata.finalizers)}" if obj.metadata.finalizers else ""
+    details = f" ({text})" if (text := status_summary(obj)) else ""
+    return (
+        f'{obj.resource.kind} "{obj.name}" is being deleted since {format_time(since) if since else "long"}{finalizers}'
+        f"{details}: look at its provider{abandon_hint(machine)}"
+    )
+
+
+def _node_ref(objects: CapiObjects) -> ObjectRef | None:
+    node: CoreNode | None = objects.node
+    if node is None and objects.node_name:
+        return ObjectRef(api_version="v1", kind="Node", name=objects.node_name)
+    node = node or objects.leftover_node
+    return ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if node is not None else None
+
+
+def _condition(status: bool | None, reason: MachineReason, text: str) -> Condition:  # noqa: FBT001 - condition status
+    return new_condition(MachineCondition.MACHINE_READY, status, reason, text)

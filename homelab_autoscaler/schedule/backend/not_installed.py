@@ -1,0 +1,77 @@
+"""The backend that replaces the Cluster API backend when the cluster-api component is not installed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
+from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.schedule.backend.base import RemovalRequest
+
+_MESSAGE: Final = (
+    "Cluster API is not served here: install the component config/components/cluster-api, or name a slot in "
+    "spec.slotRef of a new ScheduledMachine"
+)
+_NOT_INSTALLED: Final = BackendResult(done=False, error=_MESSAGE, reason=MachineReason.BACKEND_NOT_INSTALLED)
+
+
+class NotInstalledBackend:
+    """Reports BackendNotInstalled and changes nothing. Implements `ScheduleBackend`."""
+
+    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+        """Return the references from the status, so that they are not lost."""
+        del now
+        status = machine.status
+        refs = MachineRefs(
+            node=status.node_ref,
+            provider_id=status.provider_id,
+            machine=status.machine_ref,
+            bootstrap=status.bootstrap_ref,
+            infrastructure=status.infrastructure_ref,
+            taints=tuple(status.applied_node_taints),
+        )
+        machine_ready = new_condition(
+            MachineCondition.MACHINE_READY, None, MachineReason.BACKEND_NOT_INSTALLED, _MESSAGE
+        )
+        return ObservedMachine(exists=_has_objects(refs), refs=refs, conditions=(machine_ready,))
+
+    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Fail with BackendNotInstalled."""
+        del machine, observed, now
+        return _NOT_INSTALLED
+
+    maintain = create
+
+    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Do nothing. This backend never observes a reclaim request."""
+        del machine, observed, now
+        return BackendResult()
+
+    def track_reclaim(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    ) -> BackendResult:
+        """Do nothing."""
+        del machine, observed, now, window_open
+        return BackendResult()
+
+    def remove(
+        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+    ) -> BackendResult:
+        """Fail if objects remain from when the component was installed, because this backend cannot delete them."""
+        del machine, removal, now
+        return _NOT_INSTALLED if _has_objects(observed.refs) else BackendResult()
+
+    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Do nothing."""
+        del machine, observed, now
+        return BackendResult()
+
+
+def _has_objects(refs: MachineRefs) -> bool:
+    return any(ref is not None for ref in (refs.machine, refs.bootstrap, refs.infrastructure))

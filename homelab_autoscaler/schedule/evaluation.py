@@ -1,0 +1,153 @@
+"""Evaluates a ScheduledMachine's schedule at a given time, and caches the results."""
+
+from __future__ import annotations
+
+import threading
+from collections import OrderedDict
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, time, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.schedule.parser import (
+    Blocks,
+    FieldError,
+    parse_override,
+    parse_schedule,
+    validate_override,
+    validate_spec,
+)
+from homelab_autoscaler.schedule.window import active_exception, is_window_open, next_change
+
+if TYPE_CHECKING:
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduleException
+    from homelab_autoscaler.schedule.parser import Calendar, ScheduleOverride
+    from homelab_autoscaler.schedule.window import WindowChange
+
+_MAX_CACHE_SIZE: Final = 16384
+"""Maximum number of cached states. Each takes a few hundred bytes."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleState:
+    """The state of a schedule at one point in time.
+
+    Attributes:
+        enabled: `spec.schedule.enabled`.
+        kill_switch: `spec.killSwitch`.
+        errors: All validation errors of the ScheduledMachine.
+        calendar: The parsed schedule, or None if it is invalid.
+        override: The manual override, if one is set and has not expired.
+        in_window: A window is open, regardless of `enabled` and the kill switch.
+        exception: The exception that keeps a window closed now.
+        change: The next opening or closing of a window, or None if there is none within the search horizon.
+        opens_at: When the next window opens, or None.
+        valid_until: When this state may become outdated without a change to the object, or None for never. During an
+            exception, this includes the time at which a window would have opened.
+    """
+
+    enabled: bool
+    kill_switch: bool
+    errors: tuple[FieldError, ...] = ()
+    calendar: Calendar | None = None
+    override: ScheduleOverride | None = None
+    in_window: bool = False
+    exception: ScheduleException | None = None
+    change: WindowChange | None = None
+    opens_at: datetime | None = None
+    valid_until: datetime | None = None
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the machine may be in the cluster now."""
+        return self.in_effect and self.in_window
+
+    @property
+    def in_effect(self) -> bool:
+        """Whether the schedule is enabled and the kill switch is off."""
+        return self.enabled and not self.kill_switch
+
+    @property
+    def blocking_error(self) -> str:
+        """The message of the first error that prevents creating a machine, or "" if there is none."""
+        messages = (f"{error.field}: {error.message}" for error in self.errors if error.blocks is not Blocks.NOTHING)
+        return next(messages, "")
+
+
+def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState:
+    """Validate and evaluate the schedule at `now`. The cost grows with the size of the schedule."""
+    spec = machine.spec
+    if spec.unreadable_field:
+        unsupported = FieldError(
+            *spec.unreadable_field, "run the newer manager again, or change it", Blocks.SCHEDULE, "is too new"
+        )
+        return ScheduleState(spec.schedule.enabled, spec.kill_switch, (unsupported,))
+    annotations = machine.metadata.annotations
+    override_error = validate_override(annotations)
+    errors = (*validate_spec(spec, machine.name), *((override_error,) if override_error is not None else ()))
+    base_state = ScheduleState(spec.schedule.enabled, spec.kill_switch, errors)
+    manual_override = parse_override(annotations)
+    manual_override = manual_override if manual_override is not None and now < manual_override.until else None
+    try:
+        calendar = parse_schedule(spec.schedule)
+    except ValueError:
+        return base_state
+    change = next_change(calendar, now, manual_override)
+    next_opening = change if change is None or change.opens else next_change(calendar, change.at, manual_override)
+    exception = active_exception(calendar, now)
+    expiry_times = (
+        change.at if change is not None else None,
+        manual_override.until if manual_override is not None else None,
+        _next_exception_change(calendar, now, exception),
+    )
+    return replace(
+        base_state,
+        calendar=calendar,
+        override=manual_override,
+        in_window=is_window_open(calendar, now, manual_override),
+        exception=exception,
+        change=change,
+        opens_at=next_opening.at if next_opening is not None and next_opening.opens else None,
+        valid_until=min((at for at in expiry_times if at is not None), default=None),
+    )
+
+
+def _next_exception_change(calendar: Calendar, now: datetime, exception: ScheduleException | None) -> datetime | None:
+    """Return the next time at which the exception in effect may change, or None if there are no exceptions."""
+    if not calendar.exceptions:
+        return None
+    # Compare the next change with and without exceptions. Overrides do not matter here.
+    changes = [next_change(calendar, now), next_change(replace(calendar, exceptions=()), now)]
+    times = [change.at for change in changes if change is not None]
+    if exception is not None:
+        tomorrow = now.astimezone(calendar.zone).date() + timedelta(days=1)
+        times.append(datetime.combine(tomorrow, time(), calendar.zone).astimezone(UTC))
+    return min(times, default=None)
+
+
+class ScheduleStateCache:
+    """An LRU cache of schedule states. An entry is used until it expires or the object changes. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._entries: OrderedDict[str, tuple[str, datetime, ScheduleState]] = OrderedDict()
+
+    def get(self, machine: ScheduledMachine, now: datetime) -> ScheduleState:
+        """Return the state of the ScheduledMachine's schedule at `now`."""
+        # Do not use the resourceVersion, because status updates would then invalidate the entry.
+        version = f"{machine.metadata.generation}/{sorted(machine.metadata.annotations.items())}"
+        with self._lock:
+            cached = self._entries.get(machine.uid)
+            if cached is not None and cached[0] == version and cached[1] <= now and not _is_expired(cached[2], now):
+                self._entries.move_to_end(machine.uid)
+                return cached[2]
+        state = evaluate_schedule(machine, now)
+        with self._lock:
+            self._entries[machine.uid] = (version, now, state)
+            self._entries.move_to_end(machine.uid)
+            while len(self._entries) > _MAX_CACHE_SIZE:
+                self._entries.popitem(last=False)
+        return state
+
+
+def _is_expired(state: ScheduleState, now: datetime) -> bool:
+    return state.valid_until is not None and now >= state.valid_until

@@ -1,0 +1,68 @@
+"""Detects a running finos/5-spot controller, which uses the same ScheduledMachine kind.
+
+Two controllers for one schedule would create and delete each other's machines. The operator therefore does not act on
+ScheduledMachines while 5-spot holds its leader Lease, and adopts 5-spot's objects once the Lease expires.
+"""
+
+from __future__ import annotations
+
+import threading
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import Lease
+from homelab_autoscaler.runtime import ApiError
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client
+
+FIVE_SPOT_LEASE: Final = "5spot-leader"
+"""Name of 5-spot's leader election Lease. It can be in any namespace."""
+
+
+class FiveSpotDetector:
+    """Checks whether 5-spot holds its leader Lease. The result is cached for five seconds."""
+
+    recheck_interval: Final = timedelta(seconds=15)
+    """How long to wait before checking again. This is the duration of 5-spot's Lease."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._lock = threading.Lock()
+        self._checked_at: datetime | None = None
+        self._cached_result: str | None = None
+
+    def active_controller(self, now: datetime) -> str | None:
+        """Return a message that identifies the active 5-spot controller, or None if there is none.
+
+        Raises:
+            ApiError: The request failed with a transient error. A denied request counts as no controller.
+        """
+        with self._lock:
+            fresh = self._checked_at is not None and timedelta() <= now - self._checked_at < timedelta(seconds=5)
+            if not fresh:
+                self._cached_result = self._check_lease(now)
+                self._checked_at = now
+            return self._cached_result
+
+    def _check_lease(self, now: datetime) -> str | None:
+        try:
+            leases = self._client.list(Lease, None, field_selector=f"metadata.name={FIVE_SPOT_LEASE}").items
+        except ApiError as error:
+            if not error.refused:
+                raise
+            return None
+        for lease in leases:
+            spec = lease.spec
+            renewed = spec.renew_time or spec.acquire_time
+            if not spec.holder_identity or renewed is None:
+                continue
+            expires_at = renewed + timedelta(
+                seconds=spec.lease_duration_seconds or self.recheck_interval.total_seconds()
+            )
+            if now < expires_at:
+                return (
+                    f'"{spec.holder_identity}" holds the Lease {lease.namespace}/{FIVE_SPOT_LEASE}, so the original controller '
+                    "serves ScheduledMachines: stop it, and this one takes over what it made"
+                )
+        return None

@@ -1,0 +1,321 @@
+"""Parses and validates the spec of a ScheduledMachine. The webhook and the controller share these rules.
+
+Days, hours and durations have the same meaning as in finos/5-spot. Validation does not stop at the first problem. Each
+invalid value gives a `FieldError`, which also states what the error prevents.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, timedelta
+from difflib import get_close_matches
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE
+from homelab_api.meta import format_time
+from homelab_autoscaler import zones
+from homelab_autoscaler.schedule.validation import Blocks, FieldError, machine_warnings, validate_machine_fields
+from homelab_autoscaler.schedule.window import MINUTES_PER_DAY, Calendar, ClosedDays, ScheduleOverride, WeeklyWindow
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+    from zoneinfo import ZoneInfo
+
+    from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachineSpec, ScheduleException, TimeWindow
+
+__all__ = [
+    "DAYS",
+    "MAX_DURATION",
+    "Blocks",
+    "Calendar",
+    "FieldError",
+    "ScheduleOverride",
+    "duration_or_default",
+    "format_override",
+    "parse_override",
+    "parse_schedule",
+    "spec_warnings",
+    "validate_override",
+    "validate_spec",
+]
+
+DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+_EVERY_DAY: Final = frozenset(range(len(DAYS)))
+MAX_DURATION: Final = timedelta(hours=24)
+"""Maximum value of `gracefulShutdownTimeout` and `nodeDrainTimeout`."""
+
+# Leading zeros are not captured, because int() rejects strings with thousands of digits.
+_HOUR: Final = re.compile(r"[+]?0*([0-9]{1,2})")
+_DURATION: Final = re.compile(r"[+]?0*([0-9]{1,5})([smh])")
+_UNITS: Final = {"s": timedelta(seconds=1), "m": timedelta(minutes=1), "h": timedelta(hours=1)}
+_TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")
+_DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_OVERRIDE: Final = re.compile(
+    r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,9})?(?:Z|[+-][0-9]{2}:[0-9]{2}))/(on|off)"
+)
+
+_MAX_PARTS: Final = 256
+"""Maximum number of days, hours or ranges in one list. The CRD has no limit, and each one can produce an error."""
+_MAX_WINDOWS: Final = 64
+"""The same limit as in the CRD. A request sent directly to the webhook has not been validated against the CRD."""
+
+_MAX_ABBREVIATION_LENGTH: Final = 4
+"""Names up to this length, such as CEST, get no fuzzy suggestion, because a similar name would be another zone."""
+
+_HOURS_HINT: Final = "write whole hours from 0 to 23, like 9 or 9-17; minutes belong into spec.schedule.windows"
+_WHOLE_DAY_HINT: Final = "a whole day is from 00:00 to 24:00"
+_END_TIME_HINT: Final = "write hours and minutes, from 00:00 to 24:00"
+_DATE_HINT: Final = "write year, month and day, like 2026-12-24"
+
+
+def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError]:
+    """Return all validation errors of a spec.
+
+    Args:
+        spec: The spec to validate.
+        name: The object's name, or "" to skip the name check.
+    """
+    errors: list[FieldError] = []
+    _parse_calendar(spec.schedule, errors)
+    errors += _check_completeness(spec.schedule)
+    for field, text in (
+        ("spec.gracefulShutdownTimeout", spec.graceful_shutdown_timeout),
+        ("spec.nodeDrainTimeout", spec.node_drain_timeout),
+    ):
+        if _parse_duration(text) is None:
+            fix = "write a number with one unit, s, m or h, up to 24h, like 90s or 5m; until then it is 5m"
+            errors.append(FieldError(field, text, fix, Blocks.NOTHING, "is not a duration"))
+    return errors + validate_machine_fields(spec, name)
+
+
+def spec_warnings(spec: ScheduledMachineSpec) -> list[str]:
+    """Return warnings for values that are valid but probably unintended. Each starts with its field path."""
+    return machine_warnings(spec)
+
+
+def parse_schedule(schedule: Schedule) -> Calendar:
+    """Parse a schedule into a `Calendar`.
+
+    Raises:
+        ValueError: The schedule is invalid. The message gives the field, value and fix of the first error.
+    """
+    errors: list[FieldError] = []
+    calendar = _parse_calendar(schedule, errors)
+    if errors:
+        raise ValueError(str(errors[0]))
+    return calendar
+
+
+def duration_or_default(text: str, default: timedelta) -> timedelta:
+    """Parse a 5-spot duration such as `90s` or `5m`. Return `default` if it is invalid."""
+    parsed = _parse_duration(text)
+    return default if parsed is None else parsed
+
+
+def parse_override(annotations: Mapping[str, str]) -> ScheduleOverride | None:
+    """Parse the override annotation, even if it has expired. Return None if it is missing or invalid."""
+    text = annotations.get(ANNOTATION_OVERRIDE)
+    return None if text is None else _parse_override_value(text)
+
+
+def validate_override(annotations: Mapping[str, str]) -> FieldError | None:
+    """Return the error of an invalid override annotation, or None. An invalid override is ignored."""
+    text = annotations.get(ANNOTATION_OVERRIDE)
+    if text is None or _parse_override_value(text) is not None:
+        return None
+    fix = "write an instant with its zone and on or off, like 2026-12-24T18:00:00Z/off, or remove the annotation"
+    return FieldError(f"metadata.annotations[{ANNOTATION_OVERRIDE}]", text, fix, Blocks.NOTHING, "is no override")
+
+
+def format_override(value: ScheduleOverride) -> str:
+    """Format an override as an annotation value, truncated to whole seconds."""
+    return f"{format_time(value.until.replace(microsecond=0))}/{'on' if value.open else 'off'}"
+
+
+def _parse_override_value(text: str) -> ScheduleOverride | None:
+    match = _OVERRIDE.fullmatch(text)
+    if match is None:
+        return None
+    try:
+        return ScheduleOverride(datetime.fromisoformat(match[1]).astimezone(UTC), open=match[2] == "on")
+    except (ValueError, OverflowError):  # The date does not exist, or is out of range in UTC.
+        return None
+
+
+def _parse_duration(text: str) -> timedelta | None:
+    match = _DURATION.fullmatch(text.strip())
+    if match is None:
+        return None
+    value = int(match[1]) * _UNITS[match[2]]
+    return value if value <= MAX_DURATION else None
+
+
+def _check_completeness(schedule: Schedule) -> list[FieldError]:
+    """Return an error if the schedule parses but is incomplete, for example if it has days but no hours."""
+    days, hours = bool(schedule.days_of_week), bool(schedule.hours_of_day)
+    if days and not hours:
+        fix = "write hours, like 9-17, or 0-23 for whole days"
+        return [FieldError("spec.schedule.hoursOfDay", "", fix, Blocks.CREATION, "leaves daysOfWeek without effect")]
+    if hours and not days:
+        fix = "write days, like mon-fri"
+        return [FieldError("spec.schedule.daysOfWeek", "", fix, Blocks.CREATION, "leaves hoursOfDay without effect")]
+    if schedule.enabled and not (days or schedule.windows):
+        fix = "write daysOfWeek and hoursOfDay, or windows, or set enabled to false"
+        return [FieldError("spec.schedule", "", fix, Blocks.CREATION, "never opens a window")]
+    return []
+
+
+def _parse_calendar(schedule: Schedule, errors: list[FieldError]) -> Calendar:
+    """Parse the valid parts of a schedule and append an error to `errors` for each invalid part."""
+    windows = schedule.windows
+    if len(windows) > _MAX_WINDOWS:
+        fix = f"write at most {_MAX_WINDOWS}"
+        errors.append(
+            FieldError("spec.schedule.windows", f"{len(windows)} windows", fix, Blocks.SCHEDULE, "are too many")
+        )
+        windows = []
+    return Calendar(
+        zone=_parse_zone(schedule.timezone, errors),
+        days=_parse_ranges("spec.schedule.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors),
+        hours=_parse_ranges("spec.schedule.hoursOfDay", schedule.hours_of_day, _HOURS, errors),
+        windows=tuple(
+            window
+            for index, entry in enumerate(windows)
+            if (window := _parse_window(f"spec.schedule.windows[{index}]", entry, errors))
+        ),
+        exceptions=tuple(
+            closed_days
+            for index, entry in enumerate(schedule.exceptions)
+            if (closed_days := _parse_exception(f"spec.schedule.exceptions[{index}]", entry, errors))
+        ),
+    )
+
+
+def _parse_zone(name: str, errors: list[FieldError]) -> ZoneInfo:
+    try:
+        return zones.load_zone(name)
+    except ValueError:
+        fix = (
+            f'write "{suggestion}"'
+            if (suggestion := _suggest_zone(name))
+            else "write a name like Europe/Berlin, or UTC"
+        )
+        errors.append(FieldError("spec.schedule.timezone", name, fix, Blocks.SCHEDULE, "is no time zone"))
+        return zones.load_zone("UTC")
+
+
+def _suggest_zone(name: str) -> str:
+    """Suggest a time zone for a mistyped zone or city name. Return "" if nothing is close enough."""
+    known = {zone.rpartition("/")[2].lower(): zone for zone in sorted(zones.zone_names())}
+    known |= {zone.lower(): zone for zone in zones.zone_names()}
+    normalized = name.strip().replace(" ", "_").lower()
+    if normalized in known or len(normalized) <= _MAX_ABBREVIATION_LENGTH:
+        return known.get(normalized, "")
+    matches = get_close_matches(normalized[:64], known, n=1, cutoff=0.8)
+    return known[matches[0]] if matches else ""
+
+
+def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors: list[FieldError]) -> frozenset[int]:
+    """Parse comma-separated days or hours and their ranges into a set. A range can wrap around, as in `fri-mon`."""
+    part_count = sum(text.count(",") + 1 for text in texts)
+    if part_count > _MAX_PARTS:
+        fix = f"write at most {_MAX_PARTS}, and use ranges"
+        errors.append(FieldError(field, f"{part_count} values", fix, Blocks.SCHEDULE, "are too many"))
+        return frozenset()
+    numbers: set[int] = set()
+    for index, text in enumerate(texts):
+        for part in text.split(","):
+            ends = [syntax.parse(end.strip()) for end in part.split("-", 2)]
+            first, last = ends[0], ends[-1]
+            if first is None or last is None or len(ends) > 2:
+                value = part.strip() or text
+                problem = syntax.problem if part.strip() or not text else "has nothing between two commas or at an end"
+                errors.append(FieldError(f"{field}[{index}]", value, syntax.fix(part), Blocks.SCHEDULE, problem))
+                continue
+            numbers.update((first + step) % syntax.size for step in range((last - first) % syntax.size + 1))
+    return _intern(frozenset(numbers))
+
+
+@lru_cache(maxsize=512)
+def _intern(numbers: frozenset[int]) -> frozenset[int]:
+    """Return one shared instance for equal sets. This saves memory, because most schedules use the same few sets."""
+    return numbers
+
+
+def _parse_day(text: str) -> int | None:
+    return DAYS.index(text) if text in DAYS else None
+
+
+def _day_fix(part: str) -> str:
+    """Suggest a fix for an invalid day. Full names and capitals are common and get an exact suggestion."""
+    short_names = [end.strip().lower()[:3] for end in part.split("-", 2)]
+    if len(short_names) <= 2 and all(word in DAYS for word in short_names):
+        return f'write "{"-".join(short_names)}"'
+    return "write mon, tue, wed, thu, fri, sat or sun, or a range like mon-fri"
+
+
+def _parse_hour(text: str) -> int | None:
+    match = _HOUR.fullmatch(text)
+    return int(match[1]) if match and int(match[1]) < 24 else None
+
+
+@dataclass(frozen=True, slots=True)
+class _RangeSyntax:
+    """Describes how to parse a list of days or hours, and the messages for invalid entries."""
+
+    size: int
+    parse: Callable[[str], int | None]
+    problem: str
+    fix: Callable[[str], str]
+
+
+_WEEKDAYS: Final = _RangeSyntax(7, _parse_day, "is neither a day nor a range of days", _day_fix)
+_HOURS: Final = _RangeSyntax(24, _parse_hour, "is neither an hour nor a range of hours", lambda _: _HOURS_HINT)
+
+
+def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> WeeklyWindow | None:
+    errors_before = len(errors)
+    days = _parse_ranges(f"{field}.days", entry.days, _WEEKDAYS, errors) if entry.days else _EVERY_DAY
+    start = _parse_time_of_day(f"{field}.from", entry.from_, "write hours and minutes, from 00:00 to 23:59", errors)
+    end = (
+        MINUTES_PER_DAY if entry.to == "24:00" else _parse_time_of_day(f"{field}.to", entry.to, _END_TIME_HINT, errors)
+    )
+    if start is not None and start == end:
+        fix = f"write another minute than in from; {_WHOLE_DAY_HINT}"
+        errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, "leaves no time between from and to"))
+    if start is None or end is None or len(errors) > errors_before:
+        return None
+    return WeeklyWindow(days, start, end if end > start else end + MINUTES_PER_DAY)
+
+
+def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]) -> int | None:
+    match = _TIME_OF_DAY.fullmatch(text)
+    if match is None:
+        errors.append(FieldError(field, text, fix, Blocks.SCHEDULE, "is no time of day"))
+        return None
+    return int(match[1]) * 60 + int(match[2])
+
+
+def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldError]) -> ClosedDays | None:
+    first = _parse_date(f"{field}.from", entry.from_, errors)
+    last = _parse_date(f"{field}.to", entry.to, errors) if entry.to else first
+    if first is None or last is None:
+        return None
+    if last < first:
+        fix = f'write "{entry.from_}" or a later day, or swap the two'
+        errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, "is before from"))
+        return None
+    return ClosedDays(first, last, entry)
+
+
+def _parse_date(field: str, text: str, errors: list[FieldError]) -> int | None:
+    try:
+        if _DATE.fullmatch(text):
+            return date.fromisoformat(text).toordinal()
+        problem = "is no date"
+    except ValueError:
+        problem = "is in no calendar"
+    errors.append(FieldError(field, text, _DATE_HINT, Blocks.SCHEDULE, problem))
+    return None

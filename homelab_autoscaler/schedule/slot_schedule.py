@@ -1,0 +1,126 @@
+"""Determines which ScheduledMachine a slot follows, and whether that schedule allows claiming the slot.
+
+If several ScheduledMachines refer to one slot, the oldest one that is not being deleted applies. A slot without a
+ScheduledMachine can be claimed at any time.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1alpha1 import Mode
+from homelab_autoscaler.schedule.window import format_window_time
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
+
+_NEVER_STORED: Final = datetime.min.replace(tzinfo=UTC)
+
+
+def effective_schedule(machines: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
+    """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
+    candidates = [machine for machine in machines if not machine.deleting]
+    return min(candidates, key=_creation_order, default=None)
+
+
+def _creation_order(machine: ScheduledMachine) -> tuple[datetime, str]:
+    return (machine.metadata.creation_timestamp or _NEVER_STORED, machine.uid)
+
+
+@dataclass(frozen=True, slots=True)
+class ClosedSchedule:
+    """The reason why a slot's schedule does not allow claims now.
+
+    Attributes:
+        message: A human-readable explanation, worded to follow `<slot name>: `.
+        until: When the next window opens. None if there is none, or if a user must change the spec first.
+        killed: The kill switch is on, so even a claim with the outside-window annotation is rejected.
+    """
+
+    message: str
+    until: datetime | None
+    killed: bool = False
+
+
+class SlotSchedules:
+    """Answers questions about a slot's schedule. Each method takes all ScheduledMachines that refer to the slot."""
+
+    def __init__(self, states: ScheduleStateCache) -> None:
+        self._states = states
+
+    def closed_reason(self, machines: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
+        """Return why the schedule does not allow claiming the slot now, or None if it does."""
+        machine = effective_schedule(machines)
+        if machine is None:
+            return None
+        schedule = self._states.get(machine, now)
+        return (
+            None
+            if schedule.is_open
+            else ClosedSchedule(_closed_message(machine, schedule), _next_opening(schedule), schedule.kill_switch)
+        )
+
+    def describe(self, machines: Iterable[ScheduledMachine], now: datetime) -> str:
+        """Return a human-readable summary of the slot's schedule, or "" if it has none."""
+        machine = effective_schedule(machines)
+        if machine is None:
+            return ""
+        schedule = self._states.get(machine, now)
+        if not schedule.is_open or schedule.calendar is None:
+            return _closed_message(machine, schedule)
+        effect = "wants the machine" if machine.spec.mode is Mode.ALWAYS else "lets others claim it"
+        until = (
+            f" until {format_window_time(schedule.change.at, schedule.calendar.zone)}"
+            if schedule.change is not None
+            else ""
+        )
+        return f'schedule "{machine.name}" {effect}{until}'
+
+    def requires_machine(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
+        """Return whether a schedule in mode Always is open, regardless of which claim has the slot."""
+        machine = effective_schedule(machines)
+        return machine is not None and machine.spec.mode is Mode.ALWAYS and self._states.get(machine, now).is_open
+
+    def is_claim_due(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
+        """Return whether the schedule requires the machine now and the window is not skipped after a manual release."""
+        all_machines = tuple(machines)
+        machine = effective_schedule(all_machines)
+        skip_until = machine.status.skip_until if machine is not None else None
+        return self.requires_machine(all_machines, now) and (skip_until is None or now >= skip_until)
+
+    def next_change_at(self, machines: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
+        """Return when the window next opens or closes, or None if it never does or the schedule is not in effect."""
+        machine = effective_schedule(machines)
+        if machine is None:
+            return None
+        schedule = self._states.get(machine, now)
+        return schedule.change.at if schedule.change is not None and schedule.in_effect else None
+
+
+def _next_opening(schedule: ScheduleState) -> datetime | None:
+    return schedule.opens_at if schedule.in_effect else None
+
+
+def _closed_message(machine: ScheduledMachine, schedule: ScheduleState) -> str:
+    name = f'schedule "{machine.name}"'
+    if schedule.kill_switch:
+        return f"the kill switch of {name} is on"
+    if not schedule.enabled:
+        return f"{name} is switched off"
+    if schedule.calendar is None:
+        return (
+            f"{name} cannot be read: {schedule.errors[0].field}: {schedule.errors[0].message}"
+            if schedule.errors
+            else name
+        )
+    opens_at = _next_opening(schedule)
+    until = f"it opens {format_window_time(opens_at, schedule.calendar.zone)}" if opens_at else "no window is ahead"
+    if schedule.exception is not None:
+        reason = f" ({schedule.exception.reason})" if schedule.exception.reason else ""
+        return f"{name} has a day off{reason}: {until}"
+    return f"it is outside the hours of {name}: {until}"

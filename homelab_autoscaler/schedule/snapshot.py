@@ -1,0 +1,137 @@
+"""Combines the evaluated schedule and the observed machine into the snapshot that one reconcile works on."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api.fivespot.v1alpha1 import Mode
+from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
+from homelab_autoscaler.schedule.grace import drain_timeout, grace_period, skip_until
+from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
+
+if TYPE_CHECKING:
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_autoscaler.schedule.backend.base import ObservedMachine
+    from homelab_autoscaler.schedule.evaluation import ScheduleState
+
+_REMOVAL_CAUSES = {ScheduleAction.KILL: RemovalCause.KILL_SWITCH, ScheduleAction.REMOVE: RemovalCause.DELETION}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScheduleTimestamps:
+    """Timestamps that are stored in the status, so that they survive a manager restart.
+
+    Attributes:
+        shutdown_started_at: When the current grace period or removal started.
+        grace_ends_at: When the grace period ends.
+        skip_until: Until when an open window does not claim the machine.
+    """
+
+    shutdown_started_at: datetime | None = None
+    grace_ends_at: datetime | None = None
+    skip_until: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScheduleSnapshot:
+    """Everything that one reconcile knows about a ScheduledMachine.
+
+    Attributes:
+        machine: The ScheduledMachine.
+        schedule: The state of its schedule.
+        observed: The machine's state as observed by the backend.
+        rule: The matching rule of the decision table.
+        timestamps: The timestamps to store in the status.
+        now: The API server's time.
+    """
+
+    machine: ScheduledMachine
+    schedule: ScheduleState
+    observed: ObservedMachine
+    rule: ScheduleRule
+    timestamps: ScheduleTimestamps
+    now: datetime
+
+    @property
+    def in_grace_period(self) -> bool:
+        """Whether the window has closed but the grace period is still running."""
+        grace_end = self.timestamps.grace_ends_at
+        return self.rule.action is ScheduleAction.END and grace_end is not None and self.now < grace_end
+
+    @property
+    def has_unrecorded_shutdown(self) -> bool:
+        """Whether a shutdown is starting and its start time is not stored in the status yet."""
+        started = self.timestamps.shutdown_started_at
+        return started is not None and started != self.machine.status.shutdown_started_at
+
+    @property
+    def removal(self) -> RemovalRequest:
+        """The parameters for removing the machine, if the rule calls for that."""
+        drain_start = self.timestamps.grace_ends_at or self.timestamps.shutdown_started_at or self.now
+        cause = _REMOVAL_CAUSES.get(self.rule.action, RemovalCause.WINDOW)
+        return RemovalRequest(
+            cause, drain_start, timedelta() if cause is RemovalCause.KILL_SWITCH else drain_timeout(self.machine)
+        )
+
+
+def build_schedule_snapshot(
+    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, now: datetime
+) -> ScheduleSnapshot:
+    """Build the snapshot and select the matching rule."""
+    skip_deadline = _skip_deadline(machine, schedule, observed, now)
+    rule = match_schedule_rule(
+        ScheduleInput(
+            reclaim=observed.reclaim_request is not None,
+            deleting=machine.deleting,
+            kill_switch=schedule.kill_switch,
+            unreadable=schedule.calendar is None,
+            enabled=schedule.enabled,
+            in_window=schedule.in_window,
+            on_demand=machine.spec.slot_ref is not None and machine.spec.mode is Mode.ON_DEMAND,
+            skipped=skip_deadline is not None,
+            held=observed.reclaimed,
+            returning=observed.returning,
+            child=observed.exists,
+            going=observed.terminating,
+        )
+    )
+    timestamps = replace(_shutdown_timestamps(machine, schedule, observed, rule, now), skip_until=skip_deadline)
+    return ScheduleSnapshot(
+        machine=machine, schedule=schedule, observed=observed, rule=rule, timestamps=timestamps, now=now
+    )
+
+
+def _skip_deadline(
+    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, now: datetime
+) -> datetime | None:
+    """Return until when the machine is not claimed again after a deliberate release, or None.
+
+    A spec change or a new manual claim cancels the skip.
+    """
+    status = machine.status
+    has_manual_claim = observed.refs.claim is not None and observed.refs.claim.call is Call.MANUAL
+    if status.observed_generation != machine.metadata.generation or has_manual_claim:
+        return None
+    if observed.released_at is not None:
+        return skip_until(schedule, observed.released_at, now)
+    return status.skip_until if status.skip_until is not None and now < status.skip_until else None
+
+
+def _shutdown_timestamps(
+    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, rule: ScheduleRule, now: datetime
+) -> ScheduleTimestamps:
+    """Return the start of the shutdown and the end of the grace period, as far as the rule needs them."""
+    started = machine.status.shutdown_started_at
+    match rule.action:
+        case ScheduleAction.END:
+            period = grace_period(machine, schedule, now, may_run_pods=observed.may_run_pods)
+            return ScheduleTimestamps(shutdown_started_at=period.started_at, grace_ends_at=period.ends_at)
+        case ScheduleAction.REMOVE | ScheduleAction.KILL if observed.exists:
+            return ScheduleTimestamps(shutdown_started_at=started or now.replace(microsecond=0))
+        case ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL | ScheduleAction.REMOVE:
+            return ScheduleTimestamps(shutdown_started_at=started)
+        case _:
+            return ScheduleTimestamps()

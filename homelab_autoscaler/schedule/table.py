@@ -1,0 +1,198 @@
+"""The decision table of a ScheduledMachine. It maps the current state to an action and a phase.
+
+The first matching rule applies. The controller and the documentation generator both use this table. The reported phase
+is not an input, so editing it has no effect.
+
+The phases come from finos/5-spot, with additional transitions so that none is a dead end. See docs/design/schedules.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from homelab_api.fivespot.v1alpha1 import MachinePhase
+
+
+class ScheduleAction(StrEnum):
+    """The action that a reconcile takes. The rules in `SCHEDULE_RULES` describe each one."""
+
+    RECLAIM = "reclaim"
+    REMOVE = "remove"
+    KILL = "kill"
+    REPORT_INVALID = "stand"
+    IDLE = "rest"
+    END = "end"
+    STAY_RECLAIMED = "hold"
+    CREATE = "create"
+    WAIT = "wait"
+    FINISH_REMOVAL = "leave"
+    MAINTAIN = "serve"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScheduleInput:
+    """The inputs of the decision table. The rules refer to these attributes by name.
+
+    Attributes:
+        reclaim: A Cluster API machine has an unfinished reclaim request.
+        deleting: The ScheduledMachine is being deleted.
+        kill_switch: `spec.killSwitch` is true.
+        unreadable: The schedule cannot be parsed, so it is unknown whether a window is open.
+        enabled: `spec.schedule.enabled` is true.
+        in_window: A window is open, taking exceptions and overrides into account.
+        on_demand: An open window only allows others to claim the machine.
+        skipped: The machine's claim was deliberately ended during the current window.
+        held: The owner has reclaimed the machine.
+        returning: The owner has just returned the machine.
+        child: The slot has an active claim, or a Cluster API object of the machine exists.
+        going: That claim or machine is being removed.
+    """
+
+    reclaim: bool = False
+    deleting: bool = False
+    kill_switch: bool = False
+    unreadable: bool = False
+    enabled: bool = True
+    in_window: bool = False
+    on_demand: bool = False
+    skipped: bool = False
+    held: bool = False
+    returning: bool = False
+    child: bool = False
+    going: bool = False
+
+    @property
+    def open(self) -> bool:
+        """The schedule is valid, enabled and in a window, the kill switch is off, and the object is not being deleted."""
+        return self.enabled and self.in_window and not (self.unreadable or self.kill_switch or self.deleting)
+
+    @property
+    def due(self) -> bool:
+        """The schedule should request the machine: it is `open`, not on demand, not skipped and not reclaimed."""
+        return self.open and not self.on_demand and not self.skipped and (not self.held or self.returning)
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleRule:
+    """A rule of the decision table.
+
+    Attributes:
+        number: The rule's number in the documentation.
+        when: The required values of `ScheduleInput` attributes, by name.
+        action: What the reconcile does.
+        phases: The phases that can be reported. The first is the default.
+        title: When the rule applies, for the documentation.
+        effect: What the action does, for the documentation.
+    """
+
+    number: str
+    when: dict[str, bool]
+    action: ScheduleAction
+    phases: tuple[MachinePhase, ...]
+    title: str
+    effect: str
+
+    def matches(self, inputs: ScheduleInput) -> bool:
+        """Return whether the inputs have all the values in `when`."""
+        return all(getattr(inputs, name) is expected for name, expected in self.when.items())
+
+
+_P = MachinePhase
+SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
+    ScheduleRule(
+        "1",
+        {"reclaim": True},
+        ScheduleAction.RECLAIM,
+        (_P.EMERGENCY_REMOVE,),
+        "The machine's owner has requested a reclaim.",
+        "delete the pods, disable the schedule and delete the Machine, regardless of schedule and kill switch",
+    ),
+    ScheduleRule(
+        "2",
+        {"deleting": True},
+        ScheduleAction.REMOVE,
+        (_P.SHUTTING_DOWN,),
+        "The ScheduledMachine is being deleted.",
+        "delete the schedule's own claim, or drain and delete the Cluster API objects, then remove the finalizer",
+    ),
+    ScheduleRule(
+        "3",
+        {"kill_switch": True},
+        ScheduleAction.KILL,
+        (_P.TERMINATED,),
+        "The kill switch is on.",
+        "remove the machine without grace period or drain; for a slot, delete all claims",
+    ),
+    ScheduleRule(
+        "4",
+        {"unreadable": True, "enabled": True},
+        ScheduleAction.REPORT_INVALID,
+        (_P.ERROR,),
+        "The schedule is invalid.",
+        "nothing, until the schedule is corrected, disabled or deleted",
+    ),
+    ScheduleRule(
+        "5",
+        {"open": False, "child": False},
+        ScheduleAction.IDLE,
+        (_P.INACTIVE, _P.DISABLED),
+        "No window is open, and the machine is not in the cluster.",
+        "nothing",
+    ),
+    ScheduleRule(
+        "6",
+        {"open": False, "child": True, "going": False},
+        ScheduleAction.END,
+        (_P.SHUTTING_DOWN,),
+        "The window has closed or the schedule was disabled, and the machine is still in the cluster.",
+        "wait for the grace period, drain the node and remove the machine; remove it immediately if it is not ready",
+    ),
+    ScheduleRule(
+        "6a",
+        {"held": True, "returning": False},
+        ScheduleAction.STAY_RECLAIMED,
+        (_P.EMERGENCY_REMOVE, _P.DISABLED, _P.INACTIVE),
+        "The machine is reclaimed.",
+        "nothing, until the machine is returned",
+    ),
+    ScheduleRule(
+        "7",
+        {"due": True, "child": False},
+        ScheduleAction.CREATE,
+        (_P.PENDING, _P.ERROR),
+        "A window is open, and the machine has not been requested yet.",
+        "request the machine, or report why that is not possible",
+    ),
+    ScheduleRule(
+        "7a",
+        {"open": True, "child": False},
+        ScheduleAction.WAIT,
+        (_P.INACTIVE,),
+        "A window is open, but the schedule does not request the machine.",
+        "nothing; the autoscaler or a user may claim the machine",
+    ),
+    ScheduleRule(
+        "8",
+        {"going": True},
+        ScheduleAction.FINISH_REMOVAL,
+        (_P.SHUTTING_DOWN,),
+        "The machine is being removed.",
+        "finish the removal, then request the machine again if a window is open",
+    ),
+    ScheduleRule(
+        "9",
+        {"open": True, "child": True},
+        ScheduleAction.MAINTAIN,
+        (_P.ACTIVE,),
+        "A window is open, and the machine has been requested by the schedule or by another source.",
+        "apply the node's taints and update the status",
+    ),
+)
+"""The rules in order of priority. Every combination of inputs matches at least one."""
+
+
+def match_schedule_rule(inputs: ScheduleInput) -> ScheduleRule:
+    """Return the first rule that matches the inputs."""
+    return next(rule for rule in SCHEDULE_RULES if rule.matches(inputs))

@@ -1,0 +1,224 @@
+"""Validation errors of a ScheduledMachine, and the checks for all fields except the schedule and durations.
+
+Values that become labels, annotations or taints are checked against the Kubernetes rules here, so that a mistake is
+reported before the machine is created. `parser` validates the schedule and durations.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import sanitize_message
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, NodeTaint, ScheduledMachineSpec
+
+_MAX_QUOTED_LENGTH: Final = 80
+"""Maximum number of characters of a value to quote in a message."""
+
+
+class Blocks(StrEnum):
+    """What a validation error prevents."""
+
+    SCHEDULE = "schedule"
+    """The schedule cannot be parsed, so it is unknown whether a window is open."""
+    CREATION = "creation"
+    """No machine is created. An existing machine is still removed on schedule."""
+    NOTHING = "nothing"
+    """The value is ignored, as if the field were not set."""
+
+
+@dataclass(frozen=True, slots=True)
+class FieldError:
+    """An invalid value in a spec. This is a description, not an exception.
+
+    Attributes:
+        field: The field path, for example `spec.schedule.windows[1].from`.
+        value: The value as the user wrote it.
+        fix: An instruction for fixing the value.
+        blocks: What the error prevents.
+        problem: What is wrong, worded to follow the value, for example "is too long".
+    """
+
+    field: str
+    value: str
+    fix: str
+    blocks: Blocks
+    problem: str = "cannot be used"
+
+    @property
+    def message(self) -> str:
+        """A sentence with the value, the problem and the fix, without the field path."""
+        quoted = f'"{sanitize_message(self.value, _MAX_QUOTED_LENGTH)}"' if self.value else "an empty value"
+        return f"{quoted} {self.problem}: {self.fix}"
+
+    def __str__(self) -> str:
+        """Return the field path and the message."""
+        return f"{self.field}: {self.message}"
+
+
+K0SMOTRON: Final = "k0smotron.io"
+BOOTSTRAP_GROUPS: Final = ("bootstrap.cluster.x-k8s.io", K0SMOTRON)
+INFRASTRUCTURE_GROUPS: Final = ("infrastructure.cluster.x-k8s.io", K0SMOTRON)
+RESERVED_METADATA_PREFIXES: Final = ("kubernetes.io/", "k8s.io/", "cluster.x-k8s.io/", "5spot.finos.org/")
+"""Label and annotation key prefixes that `machineTemplate` must not use."""
+RESERVED_TAINT_PREFIXES: Final = (
+    "5spot.finos.org/",
+    "kubernetes.io/",
+    "node.kubernetes.io/",
+    "node-role.kubernetes.io/",
+)
+"""Taint key prefixes that `nodeTaints` must not use."""
+TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+
+MAX_LABEL_LENGTH: Final = 63
+MAX_PATTERN_BYTES: Final = 256
+"""Maximum length of a process pattern in bytes."""
+MAX_COMM_BYTES: Final = 15
+"""The kernel truncates process names to this many bytes."""
+SHORT_PATTERN_LENGTH: Final = 3
+"""Patterns with fewer characters cause a warning, because they are likely to match unrelated processes."""
+
+_LABEL_VALUE: Final = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?")
+_DOMAIN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_VALUE_HINT: Final = (
+    "use at most 63 letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit"
+)
+_KEY_HINT: Final = "write NAME or DOMAIN/NAME, like example.com/rack, with at most 63 characters in NAME"
+
+
+def validate_machine_fields(spec: ScheduledMachineSpec, name: str) -> list[FieldError]:
+    """Validate all fields except the schedule and durations. Pass "" as `name` to skip the object name check."""
+    errors = list(validate_patterns(spec.kill_if_commands or ()))
+    if len(name) > MAX_LABEL_LENGTH:
+        fix = f"make a new one under a name of at most {MAX_LABEL_LENGTH} characters: it becomes the value of a label"
+        errors.append(FieldError("metadata.name", name, fix, Blocks.CREATION, "is too long"))
+    if spec.slot_ref is None:
+        errors += _validate_capi_fields(spec)
+    return errors
+
+
+def machine_warnings(spec: ScheduledMachineSpec) -> list[str]:
+    """Return warnings for values that are valid but probably unintended."""
+    return pattern_warnings(spec.kill_if_commands or ())
+
+
+def pattern_warnings(patterns: Sequence[str]) -> list[str]:
+    """Return warnings for `killIfCommands` patterns that are likely to match too much."""
+    return [
+        f'spec.killIfCommands[{index}]: "{pattern}" is short and may match what nobody meant: write more of it'
+        for index, pattern in enumerate(patterns)
+        if 0 < len(_split_prefix(pattern)[1]) < SHORT_PATTERN_LENGTH
+    ]
+
+
+def is_label_value(text: str) -> bool:
+    """Return whether the text is a valid label or taint value."""
+    return len(text) <= MAX_LABEL_LENGTH and _LABEL_VALUE.fullmatch(text) is not None
+
+
+def is_label_key(text: str) -> bool:
+    """Return whether the text is a valid label or taint key."""
+    domain, slash, name = text.rpartition("/")
+    return (
+        bool(name)
+        and is_label_value(name)
+        and (not slash or (len(domain) <= 253 and _DOMAIN.fullmatch(domain) is not None))
+    )
+
+
+def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:
+    """Validate the `killIfCommands` of a ScheduledMachine or a slot."""
+    for index, pattern in enumerate(patterns):
+        prefix, text = _split_prefix(pattern)
+        if len(pattern.encode(errors="replace")) > MAX_PATTERN_BYTES:
+            problem, fix = "is too long", f"write at most {MAX_PATTERN_BYTES} bytes"
+        elif not text.strip():
+            problem, fix = "can match no process", "write a process's name, or a part of its command line"
+        elif text != text.strip():
+            problem, fix = "begins or ends with a blank", f'write "{prefix}{text.strip()}"'
+        elif prefix == "comm:" and len(text.encode(errors="replace")) > MAX_COMM_BYTES:
+            problem = f"is longer than the {MAX_COMM_BYTES} bytes that the kernel keeps of a name"
+            fix = "write only those, or argv: for the command line"
+        else:
+            continue
+        yield FieldError(f"spec.killIfCommands[{index}]", pattern, fix, Blocks.CREATION, problem)
+
+
+def _split_prefix(pattern: str) -> tuple[str, str]:
+    """Split a pattern into its prefix (`comm:`, `argv:` or "") and the text to match."""
+    prefix = next((prefix for prefix in ("comm:", "argv:") if pattern.startswith(prefix)), "")
+    return prefix, pattern.removeprefix(prefix)
+
+
+def _validate_capi_fields(spec: ScheduledMachineSpec) -> Iterator[FieldError]:
+    if not spec.cluster_name or not is_label_value(spec.cluster_name):
+        yield FieldError(
+            "spec.clusterName", spec.cluster_name or "", _VALUE_HINT, Blocks.CREATION, "is no name of a cluster"
+        )
+    yield from _validate_embedded_object("spec.bootstrapSpec", spec.bootstrap_spec, BOOTSTRAP_GROUPS)
+    yield from _validate_embedded_object("spec.infrastructureSpec", spec.infrastructure_spec, INFRASTRUCTURE_GROUPS)
+    if spec.machine_template is not None:
+        yield from _validate_metadata("spec.machineTemplate.labels", spec.machine_template.labels, labels=True)
+        yield from _validate_metadata(
+            "spec.machineTemplate.annotations", spec.machine_template.annotations, labels=False
+        )
+    yield from _validate_taints(spec.node_taints or ())
+
+
+def _validate_embedded_object(field: str, entry: EmbeddedObject | None, groups: Sequence[str]) -> Iterator[FieldError]:
+    if entry is None:
+        yield FieldError(
+            field, "", "write apiVersion, kind and spec, or name a slot in slotRef", Blocks.CREATION, "is no object"
+        )
+        return
+    group, _, version = entry.api_version.rpartition("/")
+    if group not in groups or not version:
+        fix = f"write one of {' or '.join(groups)} with its version, like {groups[0]}/v1beta1"
+        yield FieldError(f"{field}.apiVersion", entry.api_version, fix, Blocks.CREATION, "is not allowed here")
+    if not entry.kind:
+        yield FieldError(
+            f"{field}.kind", "", "write the name of a kind, like K0sWorkerConfig", Blocks.CREATION, "is no kind"
+        )
+
+
+def _validate_metadata(field: str, entries: Mapping[str, str], *, labels: bool) -> Iterator[FieldError]:
+    for key, value in entries.items():
+        if key.startswith(RESERVED_METADATA_PREFIXES):
+            yield _reserved_key_error(f"{field}[{key}]", key, RESERVED_METADATA_PREFIXES)
+        elif not is_label_key(key if labels else key.lower()):
+            # Kubernetes lowercases an annotation key before validating it.
+            yield FieldError(f"{field}[{key}]", key, _KEY_HINT, Blocks.CREATION, "is not a key")
+        if labels and not is_label_value(value):
+            yield FieldError(f"{field}[{key}]", value, _VALUE_HINT, Blocks.CREATION, "is not the value of a label")
+
+
+def _validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:
+    seen: set[tuple[str, str]] = set()
+    for index, taint in enumerate(taints):
+        field = f"spec.nodeTaints[{index}]"
+        if taint.key.startswith(RESERVED_TAINT_PREFIXES):
+            yield _reserved_key_error(f"{field}.key", taint.key, RESERVED_TAINT_PREFIXES)
+        elif not is_label_key(taint.key):
+            yield FieldError(f"{field}.key", taint.key, _KEY_HINT, Blocks.CREATION, "is not the key of a taint")
+        if not is_label_value(taint.value or ""):
+            yield FieldError(
+                f"{field}.value", taint.value or "", _VALUE_HINT, Blocks.CREATION, "is not the value of a taint"
+            )
+        if taint.effect not in TAINT_EFFECTS:
+            fix = f"write {', '.join(TAINT_EFFECTS[:-1])} or {TAINT_EFFECTS[-1]}"
+            yield FieldError(f"{field}.effect", taint.effect, fix, Blocks.CREATION, "is no effect of a taint")
+        if (taint.key, taint.effect) in seen:
+            fix = "take one of the two out, or give it another effect"
+            yield FieldError(field, f"{taint.key}:{taint.effect}", fix, Blocks.CREATION, "is there twice")
+        seen.add((taint.key, taint.effect))
+
+
+def _reserved_key_error(field: str, key: str, prefixes: Sequence[str]) -> FieldError:
+    matched = next(prefix for prefix in prefixes if key.startswith(prefix))
+    return FieldError(field, key, f"take a key that does not begin with {matched}", Blocks.CREATION, "is reserved")

@@ -1,0 +1,87 @@
+"""Parse annotation values, which are untrusted because any user who can edit the object can set them.
+
+The scalar parsers return None for an invalid value. Valid results are safe for arithmetic: times have a time zone and
+are far from the limits of `datetime`, and numbers are finite and bounded.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final, TypeGuard
+
+from homelab_api.meta import MAX_SCALAR_LENGTH, parse_duration
+
+_MIN_TIME: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_MAX_TIME: Final = datetime(2970, 1, 1, tzinfo=UTC)
+_MAX_SECONDS: Final = 30 * 86400.0
+_MAX_DIGITS: Final = 9
+_MAX_JSON_LENGTH: Final = 64 * 1024
+_MAX_JSON_DEPTH: Final = 8
+
+
+def parse_json(text: str) -> Any:
+    """Parse the JSON in an annotation. The result is shallow enough to print and compare safely.
+
+    Raises:
+        ValueError: the text is not JSON, is too long, or is nested too deeply.
+    """
+    if len(text) > _MAX_JSON_LENGTH:
+        raise ValueError(f"the JSON has more than {_MAX_JSON_LENGTH} characters")
+    with suppress(RecursionError):
+        value = json.loads(text)
+        if _is_within_depth(value, _MAX_JSON_DEPTH):
+            return value
+    raise ValueError(f"the JSON is nested more than {_MAX_JSON_DEPTH} levels deep")
+
+
+def _is_within_depth(value: object, levels: int) -> bool:
+    if not isinstance(value, dict | list):
+        return True
+    children = value.values() if isinstance(value, dict) else value
+    return levels > 0 and all(_is_within_depth(child, levels - 1) for child in children)
+
+
+def _is_short_text(value: object) -> TypeGuard[str]:
+    return isinstance(value, str) and len(value) <= MAX_SCALAR_LENGTH
+
+
+def read_time(text: object) -> datetime | None:
+    """Parse an ISO 8601 time that includes a time zone."""
+    try:
+        parsed = datetime.fromisoformat(text) if _is_short_text(text) else None
+    except ValueError:
+        return None
+    if parsed is None or parsed.tzinfo is None:
+        return None
+    return parsed if _MIN_TIME <= parsed <= _MAX_TIME else None
+
+
+def read_seconds(text: object) -> float | None:
+    """Parse a number of seconds between zero and 30 days."""
+    try:
+        parsed = float(text) if _is_short_text(text) else math.nan
+    except ValueError:
+        return None
+    return parsed if 0 <= parsed <= _MAX_SECONDS else None
+
+
+def read_duration(text: object) -> timedelta | None:
+    """Parse a duration such as `12m10s`, up to 30 days."""
+    try:
+        parsed = parse_duration(text) if isinstance(text, str) else None
+    except ValueError:
+        return None
+    return parsed if parsed is not None and parsed.total_seconds() <= _MAX_SECONDS else None
+
+
+def read_count(value: object) -> int | None:
+    """Parse a non-negative integer of up to nine digits, given as a string or a number."""
+    text = (
+        str(value) if isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**_MAX_DIGITS else value
+    )
+    if not isinstance(text, str) or not text.isascii() or not text.isdigit() or len(text) > _MAX_DIGITS:
+        return None
+    return int(text)

@@ -1,0 +1,210 @@
+"""Freezes: periods in which the operator does not power any machine of a pool on or off.
+
+A user freezes a pool with an annotation on its Group, which includes the end time. An unreadable annotation freezes the
+pool until it is fixed or removed, because the user may be about to cut the power or open a machine. Dry run mode and a
+Group with a newer schema have the same effect.
+
+Claim timers pause during a freeze. A single write stores the remaining time on the claim and moves its deadline past
+the freeze. A freeze that ends on time therefore needs no further write, and a crash loses nothing. If the freeze ends
+early, the deadline is recomputed from the stored time. A freeze that began and ended while the operator was down is
+still credited, as long as its annotation exists.
+
+See docs/design/state-machine.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_duration, format_time
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Group, NodeClaim
+
+MAX_FREEZE_DURATION: Final = timedelta(days=7)
+"""The longest freeze that a user can request. Also the assumed length of a freeze without a known end."""
+_MAX_QUOTED_LENGTH: Final = 200
+"""Maximum number of characters of a user's reason or an unreadable value that a message quotes."""
+
+
+class FreezeCause(StrEnum):
+    """The reason why a pool is frozen."""
+
+    FROZEN = "Frozen"
+    UNREADABLE = "FreezeUnreadable"
+    NEWER_SCHEMA = "NewerSchema"
+    DRY_RUN = "OnlyWatching"
+
+
+@dataclass(frozen=True, slots=True)
+class FreezeAnnotation:
+    """The content of a Group's freeze annotation.
+
+    Attributes:
+        until: The end of the freeze, or None if it is unreadable.
+        since: The start of the freeze, or None if it is not given.
+        reason: The user's explanation.
+    """
+
+    until: datetime | None
+    since: datetime | None = None
+    reason: str = ""
+
+    @classmethod
+    def read(cls, group: Group | None) -> FreezeAnnotation | None:
+        """Return the Group's freeze annotation, even if it has expired, or None if there is none."""
+        text = group.metadata.annotations.get(names.ANNOTATION_FREEZE) if group is not None else None
+        if text is None:
+            return None
+        try:
+            body = annotation_values.parse_json(text)
+        except ValueError:
+            return cls(annotation_values.read_time(text))
+        if not isinstance(body, dict):
+            return cls(None)
+        reason = body.get("reason")
+        return cls(
+            until=annotation_values.read_time(body.get("until")),
+            since=annotation_values.read_time(body.get("since")),
+            reason=reason if isinstance(reason, str) else "",
+        )
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        body = {"until": format_time(self.until)} if self.until else {}
+        body |= {"since": format_time(self.since)} if self.since else {}
+        body |= {"reason": self.reason} if self.reason else {}
+        return json.dumps(body, ensure_ascii=False)
+
+    def is_active(self, now: datetime) -> bool:
+        """Return whether the freeze is still in effect."""
+        return self.until is None or now < self.until
+
+
+@dataclass(frozen=True, slots=True)
+class ActiveFreeze:
+    """A freeze that is currently in effect, whatever its cause.
+
+    Attributes:
+        cause: The machine-readable reason.
+        message: The explanation for users.
+        until: When the freeze ends, or None if a user has to end it.
+        since: When the freeze began, or None if unknown.
+    """
+
+    cause: FreezeCause
+    message: str
+    until: datetime | None = None
+    since: datetime | None = None
+
+
+def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = False) -> ActiveFreeze | None:
+    """Return the freeze that applies to the pool now, or None.
+
+    Args:
+        group: The pool's Group.
+        now: The current time.
+        dry_run: The operator runs in dry run mode, which freezes every pool.
+    """
+    if dry_run:
+        return ActiveFreeze(FreezeCause.DRY_RUN, "this manager only watches (--observe)")
+    if group is not None and group.spec.unsupported_reason:
+        message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}; run the newer manager again, or change the field"
+        return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)
+    annotation = FreezeAnnotation.read(group)
+    if group is None or annotation is None or not annotation.is_active(now):
+        return None
+    if annotation.until is None:
+        value = sanitize_message(group.metadata.annotations[names.ANNOTATION_FREEZE], _MAX_QUOTED_LENGTH)
+        message = (
+            f'pool {group.name} is frozen: the end of annotation {names.ANNOTATION_FREEZE} cannot be read ("{value}"); '
+            "correct it, or remove it"
+        )
+        return ActiveFreeze(FreezeCause.UNREADABLE, message)
+    reason_suffix = f": {sanitize_message(annotation.reason, _MAX_QUOTED_LENGTH)}" if annotation.reason else ""
+    message = f"pool {group.name} is frozen until {format_time(annotation.until)}{reason_suffix}"
+    return ActiveFreeze(FreezeCause.FROZEN, message, annotation.until, annotation.since)
+
+
+@dataclass(frozen=True, slots=True)
+class ClaimPause:
+    """The annotation that records how a freeze paused a claim's timers.
+
+    Attributes:
+        until: When the timers resume.
+        remaining: The time that was left until the startup deadline, or None if no deadline applies.
+    """
+
+    until: datetime
+    remaining: timedelta | None = None
+
+    @classmethod
+    def read(cls, claim: NodeClaim) -> ClaimPause | None:
+        """Return the pause recorded on the claim, or None if it is absent or unreadable."""
+        try:
+            body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_STOOD_STILL, "{}"))
+        except ValueError:
+            return None
+        until = annotation_values.read_time(body.get("until")) if isinstance(body, dict) else None
+        return cls(until, annotation_values.read_duration(body.get("left"))) if until is not None else None
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        body = {"until": format_time(self.until)}
+        body |= {"left": format_duration(self.remaining)} if self.remaining is not None else {}
+        return json.dumps(body)
+
+    @property
+    def deadline(self) -> datetime | None:
+        """The startup deadline after the pause, or None if no deadline applies."""
+        return self.until + self.remaining if self.remaining is not None else None
+
+
+def updated_claim_pause(
+    claim: NodeClaim, group: Group | None, active_freeze: ActiveFreeze | None, now: datetime
+) -> ClaimPause | None:
+    """Return the pause to record on the claim, or None if the claim needs no update.
+
+    Args:
+        claim: An active claim.
+        group: The Group of the claim's pool.
+        active_freeze: The freeze that is in effect now, if any.
+        now: The current time.
+    """
+    recorded = ClaimPause.read(claim)
+    is_paused = recorded is not None and now < recorded.until
+    annotation = FreezeAnnotation.read(group)
+    if active_freeze is not None:
+        began, until = active_freeze.since or now, active_freeze.until
+        if until is None:
+            until = recorded.until if is_paused and recorded is not None else now + MAX_FREEZE_DURATION
+    elif is_paused:
+        began, until = now, now  # The freeze ended early.
+    elif annotation is not None and annotation.until is not None and annotation.since is not None:
+        # The freeze is over, but the operator may have been down for all of it.
+        began, until = annotation.since, annotation.until
+    else:
+        return None
+    until = until.replace(microsecond=0)
+    if is_paused and recorded is not None:
+        return None if recorded.until == until else ClaimPause(until, recorded.remaining)
+    candidates = (began, claim.metadata.creation_timestamp, recorded.until if recorded is not None else None)
+    paused_at = max(at for at in candidates if at is not None)
+    deadline = claim.spec.deadline_at if claim.in_boot_window else None
+    if paused_at >= until or (deadline is not None and deadline <= paused_at):
+        return None
+    return ClaimPause(until, deadline - paused_at if deadline is not None else None)
+
+
+def timer_start_after_freeze(since: datetime, claim: NodeClaim | None, group: Group | None, now: datetime) -> datetime:
+    """Return the effective start of a timer that began at `since`. Timers restart when a freeze ends."""
+    pause, annotation = ClaimPause.read(claim) if claim is not None else None, FreezeAnnotation.read(group)
+    ends = (pause.until if pause is not None else None, annotation.until if annotation is not None else None)
+    return max([since, *(min(end, now) for end in ends if end is not None)])

@@ -1,0 +1,95 @@
+"""Identify a lifecycle Job: its type, its slot and the claim that requested it.
+
+The identity is read from the container's environment variables, which are immutable once the Job exists. Labels and
+owner references are not trusted, because a user who can edit Jobs could change them and hide a running Job from the
+operator. They are only a fallback for Jobs created by older versions.
+
+All code that looks for a slot's Jobs must use this module.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from homelab_api.core import Job
+
+LIFECYCLE_JOB_TYPES: Final = frozenset({names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN, names.JOB_TYPE_RECLAIM})
+"""The types of lifecycle Job."""
+
+ENV_OPERATION: Final = "HOMELAB_OPERATION"
+ENV_SLOT: Final = "HOMELAB_SLOT"
+ENV_SLOT_UID: Final = "HOMELAB_SLOT_UID"
+ENV_CLAIM_UID: Final = "HOMELAB_CLAIM_UID"
+IDENTITY_ENV_VARS: Final = frozenset({ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID})
+"""The environment variables that identify a lifecycle Job."""
+
+
+@dataclass(frozen=True, slots=True)
+class JobIdentity:
+    """The identity of a lifecycle Job.
+
+    Attributes:
+        kind: `startup`, `shutdown` or `reclaim`.
+        slot: The name of the slot, which is in the Job's namespace.
+        requester_uid: The UID of the claim that requested the operation, or of the slot if there was no claim.
+        from_env: The requester was read from the immutable environment, not from an owner reference.
+    """
+
+    kind: str
+    slot: str
+    requester_uid: str
+    from_env: bool
+
+
+def identify_job(job: Job) -> JobIdentity | None:
+    """Return the Job's identity, or None if it is not a lifecycle Job."""
+    env, labels = _environment(job), job.metadata.labels
+    kind = env.get(ENV_OPERATION) or labels.get(names.LABEL_JOB_TYPE, "")
+    owners = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
+    slot = env.get(ENV_SLOT) or next(owners, "") or labels.get(names.LABEL_NODE, "")
+    if kind not in LIFECYCLE_JOB_TYPES or not slot:
+        return None
+    requester_uid = env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, "")
+    if requester_uid:
+        return JobIdentity(kind, slot, requester_uid, from_env=True)
+    controller = job.metadata.controller_owner()
+    return JobIdentity(kind, slot, controller.uid if controller else "", from_env=False)
+
+
+def _environment(job: Job) -> Mapping[str, str]:
+    """Return the first container's literal environment variables. Empty if the template is malformed."""
+    spec = job.spec.template.get("spec")
+    containers = spec.get("containers") if isinstance(spec, dict) else None
+    first = containers[0] if isinstance(containers, list) and containers else None
+    entries = first.get("env") if isinstance(first, dict) else None
+    if not isinstance(entries, list):
+        return {}
+    return {
+        entry["name"]: entry["value"]
+        for entry in entries
+        if isinstance(entry, dict) and isinstance(entry.get("name"), str) and isinstance(entry.get("value"), str)
+    }
+
+
+def job_type(job: Job) -> str:
+    """Return `startup`, `shutdown` or `reclaim`, or "" if it is not a lifecycle Job."""
+    job_id = identify_job(job)
+    return job_id.kind if job_id else ""
+
+
+def job_slot_name(job: Job) -> str:
+    """Return the name of the Job's slot, or "" if it is not a lifecycle Job."""
+    job_id = identify_job(job)
+    return job_id.slot if job_id else ""
+
+
+def is_requested_by(job: Job, uid: str) -> bool:
+    """Return whether the claim or slot with this UID requested the Job."""
+    job_id = identify_job(job)
+    return job_id is not None and bool(uid) and job_id.requester_uid == uid

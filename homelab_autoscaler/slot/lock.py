@@ -1,0 +1,164 @@
+"""Parse the operation lock in a slot's annotations and compute when it expires.
+
+Other tools also read and write the kind, owner, timestamp and timeout annotations, so their format is fixed. The
+operator adds two annotations of its own. One names the leader election Lease under which the lock was taken. It
+includes the owner, so it no longer applies after another tool takes the lock over. The other records when a lock
+without a usable expiry was first seen.
+
+An unreadable lock is still respected, because its writer meant to keep others out. See docs/design/state-machine.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import math
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_time
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+
+_MAX_QUOTED_LENGTH: Final = 40
+"""Maximum number of characters of an annotation value that a message quotes."""
+_CLOCK_TOLERANCE: Final = timedelta(seconds=2)
+"""How far ahead a timestamp may be and still count as now. The API server reports whole seconds."""
+
+
+class LockKind(StrEnum):
+    """The operation that holds a slot's lock."""
+
+    SCALE_UP = "scale-up"
+    SCALE_DOWN = "scale-down"
+
+
+@dataclass(frozen=True, slots=True)
+class SlotLock:
+    """The operation lock on a slot.
+
+    Attributes:
+        kind: `scale-up` or `scale-down`. Another tool may write any value.
+        owner: The lock's holder, or "" if none is named.
+        taken_at: When the lock was taken or renewed, by the holder's clock. None if unreadable.
+        timeout: Seconds from `taken_at` until the lock expires. None if unreadable.
+        lease_uid: The UID of the holder's leader election Lease, or "" if none is named.
+        first_seen_at: When the operator first saw the lock, or None if that was not recorded.
+        unreadable: The invalid annotations, each formatted as `annotation "value"`.
+    """
+
+    kind: str
+    owner: str
+    taken_at: datetime | None
+    timeout: float | None
+    lease_uid: str = ""
+    first_seen_at: datetime | None = None
+    unreadable: tuple[str, ...] = ()
+
+    @property
+    def holder(self) -> tuple[str, int]:
+        """The holder's identity and its Lease's `leaseTransitions`, which is -1 if `owner` does not include it."""
+        identity, _, text = self.owner.rpartition("/")
+        transitions = annotation_values.read_count(text)
+        return identity, -1 if transitions is None else transitions
+
+    def needs_first_seen(self, now: datetime) -> bool:
+        """Return whether the lock is unreadable or dated in the future, so that `first_seen_at` is needed."""
+        return bool(self.unreadable) or self.taken_at is None or self.taken_at > now + _CLOCK_TOLERANCE
+
+    def expires_at(self, now: datetime, default_timeout: float, max_timeout: float) -> datetime:
+        """Return when the lock expires, which may be in the past.
+
+        Args:
+            now: The current time.
+            default_timeout: Seconds for which an unreadable lock is respected after it was first seen.
+            max_timeout: The upper limit in seconds for the lock's own timeout. A lock dated in the future counts from
+                when it was first seen, so that a wrong clock cannot block a machine for a year.
+        """
+        first_seen = self.first_seen_at if self.first_seen_at is not None and self.first_seen_at <= now else now
+        if self.taken_at is None or self.timeout is None:
+            return first_seen + timedelta(seconds=default_timeout)
+        in_future = self.taken_at > first_seen + _CLOCK_TOLERANCE
+        expiry = (first_seen if in_future else self.taken_at) + timedelta(seconds=min(self.timeout, max_timeout))
+        return max(expiry, first_seen + timedelta(seconds=default_timeout)) if self.unreadable else expiry
+
+    def describe(self) -> str:
+        """Return a description of the lock's holder and any unreadable annotations, for messages."""
+        summary = f"{sanitize_message(self.kind, _MAX_QUOTED_LENGTH) or 'an operation'} by {sanitize_message(self.owner, 2 * _MAX_QUOTED_LENGTH) or 'nobody named'}"
+        return f"{summary} ({', '.join(self.unreadable)} cannot be read)" if self.unreadable else summary
+
+
+def read_lock(slot: Node) -> SlotLock | None:
+    """Return the slot's lock, or None if the annotation that names the operation is absent."""
+    slot_annotations = slot.metadata.annotations
+    kind = slot_annotations.get(names.ANNOTATION_LOCK)
+    if kind is None:
+        return None
+    owner = slot_annotations.get(names.ANNOTATION_LOCK_OWNER, "").strip()
+    taken_at = annotation_values.read_time(slot_annotations.get(names.ANNOTATION_LOCK_TIMESTAMP))
+    timeout = _read_timeout(slot_annotations.get(names.ANNOTATION_LOCK_TIMEOUT))
+    checks = (
+        (names.ANNOTATION_LOCK, not kind.strip()),
+        (names.ANNOTATION_LOCK_OWNER, not owner),
+        (names.ANNOTATION_LOCK_TIMESTAMP, taken_at is None),
+        (names.ANNOTATION_LOCK_TIMEOUT, timeout is None),
+    )
+    uid, _, holder = slot_annotations.get(names.ANNOTATION_LOCK_LEASE, "").partition("/")
+    return SlotLock(
+        kind=kind,
+        owner=owner,
+        taken_at=taken_at,
+        timeout=timeout,
+        lease_uid=uid if owner and holder == owner else "",
+        first_seen_at=_read_first_seen(
+            slot_annotations.get(names.ANNOTATION_LOCK_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
+        ),
+        unreadable=tuple(_describe_annotation(key, slot_annotations.get(key)) for key, invalid in checks if invalid),
+    )
+
+
+def lease_annotation(lease_uid: str, owner: str) -> str | None:
+    """Return the annotation value that ties a lock to its holder's Lease, or None without a Lease."""
+    return f"{lease_uid}/{owner}" if lease_uid else None
+
+
+def first_seen_annotation(lock: SlotLock, now: datetime) -> str:
+    """Return the annotation value that records when the lock was first seen."""
+    return f"{format_time(now)} {lock_fingerprint(lock.kind, lock.owner, lock.taken_at)}"
+
+
+def lock_fingerprint(kind: str, owner: str, taken_at: datetime | None) -> str:
+    """Return a hash that distinguishes successive locks on a slot.
+
+    A new valid timestamp is a renewal and changes the hash. An unreadable timestamp does not, so a tool that keeps
+    writing invalid values cannot hold the slot forever.
+    """
+    text = "\n".join((kind, owner, format_time(taken_at) if taken_at else ""))
+    return hashlib.sha256(text.encode()).hexdigest()[:8]
+
+
+def _read_first_seen(text: str, current_fingerprint: str) -> datetime | None:
+    at, _, stored_fingerprint = text.partition(" ")
+    return annotation_values.read_time(at) if stored_fingerprint == current_fingerprint else None
+
+
+def _read_timeout(text: str | None) -> float | None:
+    """Parse any positive, finite number of seconds. An excessive timeout is capped later, not ignored."""
+    try:
+        seconds = float(text) if text is not None else math.nan
+    except ValueError:
+        return None
+    return seconds if math.isfinite(seconds) and seconds > 0 else None
+
+
+def _describe_annotation(key: str, value: str | None) -> str:
+    return (
+        f'{key} "{sanitize_message(value, _MAX_QUOTED_LENGTH)}"' if value is not None else f"{key}, which is missing,"
+    )

@@ -1,0 +1,186 @@
+"""Track whether a machine that the operator may have powered on still has to be shut down.
+
+A missing heartbeat does not prove that a machine is off, because it may still be booting. A committed claim therefore
+has a *pending shutdown* until a later shutdown Job succeeds, or until its machine loses its heartbeat after having been
+ready.
+
+Users can delete claims, finalizers and Jobs, so the slot also records the pending shutdown in an annotation. It is set
+in the patch that takes the lock, before any power command can be sent, and completed in the patch that releases the
+lock. `needs_shutdown` applies while the claim exists with its finalizer, and `find_orphaned_shutdown` applies after
+that.
+
+An unreadable annotation counts as a pending shutdown. If a user removes the annotation, the claim's finalizer is the
+only record left. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.core import Job
+    from homelab_api.v2alpha1 import Node, NodeClaim
+
+_MAX_UID_LENGTH = 253
+
+
+@dataclass(frozen=True, slots=True)
+class PendingShutdown:
+    """The pending shutdown recorded in a slot's annotation.
+
+    Attributes:
+        claim_uid: The claim to which the machine was last committed, or "" if unknown.
+        committed_at: When the machine was committed, or None if unreadable.
+        completed_at: When a successful shutdown Job ended, or None if none has.
+        carried_over: A shutdown was already pending for an earlier claim. Cancelling this claim's startup does not
+            clear it.
+        cancelled: The startup Job ended without running, so no power command was sent.
+    """
+
+    claim_uid: str = ""
+    committed_at: datetime | None = None
+    completed_at: datetime | None = None
+    carried_over: bool = False
+    cancelled: bool = False
+
+    @classmethod
+    def read(cls, slot: Node) -> PendingShutdown | None:
+        """Read the annotation, or return None if it is absent. An unreadable value counts as pending."""
+        text = slot.metadata.annotations.get(names.ANNOTATION_POWER_DEBT)
+        if text is None:
+            return None
+        try:
+            body = annotation_values.parse_json(text)
+        except ValueError:
+            return cls()
+        if not isinstance(body, dict):
+            return cls()
+        committed_at = annotation_values.read_time(body.get("since"))
+        completed_at = annotation_values.read_time(body.get("paidAt"))
+        return cls(
+            claim_uid=_read_uid(body.get("claim")),
+            committed_at=committed_at,
+            completed_at=completed_at
+            if committed_at is not None and completed_at is not None and completed_at >= committed_at
+            else None,
+            carried_over=body.get("earlier") is True,
+            cancelled=body.get("void") is True and committed_at is not None,
+        )
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        body: dict[str, object] = {"claim": self.claim_uid} if self.claim_uid else {}
+        body |= {"since": format_time(self.committed_at)} if self.committed_at else {}
+        body |= {"earlier": True} if self.carried_over else {}
+        body |= {"void": True} if self.cancelled else {}
+        body |= {"paidAt": format_time(self.completed_at)} if self.completed_at else {}
+        return json.dumps(body, separators=(",", ":"))
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether the record is neither completed nor cancelled."""
+        return self.completed_at is None and not self.cancelled
+
+    def as_completed(self, at: datetime) -> PendingShutdown:
+        """Return the record after a shutdown Job succeeded at the given time."""
+        committed_at = min(self.committed_at, at) if self.committed_at else at
+        return replace(
+            self, committed_at=committed_at, completed_at=max(at, committed_at), carried_over=False, cancelled=False
+        )
+
+    def as_cancelled(self) -> PendingShutdown:
+        """Return the record after the startup Job ended without running. A carried-over shutdown stays pending."""
+        return self if self.carried_over else replace(self, cancelled=True)
+
+    def is_completed_by(self, job: Job) -> bool:
+        """Return whether the Job is a successful shutdown created in a later second than the commit."""
+        created = job.metadata.creation_timestamp
+        is_successful_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded
+        return (
+            is_successful_shutdown
+            and self.committed_at is not None
+            and created is not None
+            and created > self.committed_at
+        )
+
+
+def record_for_commit(slot: Node, claim_uid: str, now: datetime) -> PendingShutdown | None:
+    """Return the record to write before powering on for a claim, or None if the slot already has it."""
+    record = PendingShutdown.read(slot)
+    if (
+        record is not None
+        and record.claim_uid == claim_uid
+        and record.is_pending
+        and record.committed_at
+        and record.committed_at <= now
+    ):
+        return None
+    return PendingShutdown(claim_uid, now, carried_over=record is not None and record.is_pending)
+
+
+def find_orphaned_shutdown(slot: Node, claims: Iterable[NodeClaim], jobs: Iterable[Job]) -> PendingShutdown | None:
+    """Return a pending shutdown that only the slot records, because its claim is gone or has no finalizer.
+
+    Return None if there is none. A claim that ended in a reclaim leaves none, because the machine's owner controls its
+    power from then on.
+    """
+    record = PendingShutdown.read(slot)
+    if record is None or not record.is_pending:
+        return None
+    claim = next((entry for entry in claims if entry.uid == record.claim_uid), None)
+    if claim is not None and (claim.committed or claim.status.reason is Reason.EMERGENCY_RECLAIM):
+        return None
+    return None if any(record.is_completed_by(job) for job in jobs) else record
+
+
+def _read_uid(value: object) -> str:
+    return value if isinstance(value, str) and len(value) <= _MAX_UID_LENGTH else ""
+
+
+def completes_shutdown(job: Job, claim: NodeClaim) -> bool:
+    """Return whether the Job is a successful shutdown that followed the claim's commit.
+
+    The claim's own shutdown Jobs always follow it. Any other Job counts only if it was created in a later second. Job
+    timestamps have a resolution of one second, and a shutdown just before a startup must not count for it.
+    """
+    if job_type(job) != names.JOB_TYPE_SHUTDOWN or not job.succeeded:
+        return False
+    if is_requested_by(job, claim.uid):
+        return True
+    committed_at = claim.status.started_at or claim.metadata.creation_timestamp
+    created = job.metadata.creation_timestamp
+    return committed_at is not None and created is not None and created > committed_at
+
+
+def needs_shutdown(
+    claim: NodeClaim, jobs: Iterable[Job], *, heartbeat_lost: bool, record: PendingShutdown | None = None
+) -> bool:
+    """Return whether the claim has a pending shutdown.
+
+    Args:
+        claim: Any claim of the slot.
+        jobs: The slot's lifecycle Jobs.
+        heartbeat_lost: The node exists, is not Ready and has no kubelet heartbeat. For a machine that was ready, this
+            counts as powering off.
+        record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
+    """
+    if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or claim.status.inherited_debt):
+        # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
+        return False
+    if record is not None and record.claim_uid == claim.uid and not record.is_pending:
+        return False
+    if any(completes_shutdown(job, claim) for job in jobs):
+        return False
+    was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
+    return not (heartbeat_lost and was_ready)

@@ -1,0 +1,68 @@
+"""The annotation that a slot has while `homelab-autoscaler rehearse` tests a power cycle.
+
+It contains everything that the operator needs to restore the machine's previous state, even if the command is
+interrupted.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Node
+
+MAX_POWER_CYCLE_TEST_DURATION: Final = timedelta(hours=1)
+RESTORABLE_CALLS: Final = (Call.ADOPT, Call.INCREASE_SIZE, Call.MANUAL)
+"""The sources whose claims are recreated after a test. A schedule recreates its own claim."""
+
+
+@dataclass(frozen=True, slots=True)
+class PowerCycleTestAnnotation:
+    """The content of a slot's `rehearsal` annotation.
+
+    Attributes:
+        until: When the test ends.
+        previous_call: The source of the claim to recreate afterwards. None if there is none, for example because the
+            machine was off.
+        started_by: Who started the test, for messages.
+    """
+
+    until: datetime
+    previous_call: Call | None
+    started_by: str
+
+    @classmethod
+    def read(cls, slot: Node) -> PowerCycleTestAnnotation | None:
+        """Read the annotation, or return None if it is absent or invalid."""
+        try:
+            body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_REHEARSAL])
+            until, previous_call, started_by = (
+                annotation_values.read_time(body["until"]),
+                body["found"],
+                str(body["by"]),
+            )
+        except (KeyError, ValueError, TypeError):
+            return None
+        return (
+            None
+            if until is None
+            else cls(until, Call(previous_call) if previous_call in RESTORABLE_CALLS else None, started_by)
+        )
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        return json.dumps(
+            {"until": format_time(self.until), "found": self.previous_call or "off", "by": self.started_by}
+        )
+
+    def is_active(self, now: datetime) -> bool:
+        """Return whether the test is still running. An end too far ahead is invalid and counts as over."""
+        return now < self.until <= now + MAX_POWER_CYCLE_TEST_DURATION + timedelta(minutes=1)

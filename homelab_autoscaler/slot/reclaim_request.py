@@ -1,0 +1,155 @@
+"""Reclaim requests: node annotations with which a machine's owner takes it back immediately.
+
+A request is identified by the node's UID and its timestamp. The timestamp is only compared for equality, as a string,
+because the machine's clock may be wrong by years. The last handled request is stored on the slot, so that a repeat is
+recognized even after a leader change.
+
+The annotations are compatible with https://github.com/finos/5-spot. See docs/design/reclaim.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.v2alpha1 import Node, NodeClaim
+
+_TRUE: Final = "true"
+_MAX_TIMESTAMP_LENGTH: Final = 64
+MAX_REASON_LENGTH: Final = 1024
+"""Longer reasons are truncated to this many characters."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReclaimRequest:
+    """A reclaim request read from a node's annotations.
+
+    Attributes:
+        node: The node's name.
+        node_uid: The node's UID.
+        requested_at: The request's timestamp, unparsed.
+        reason: The stated reason, made safe to print.
+        manual: A user made the request, not the agent.
+    """
+
+    node: str
+    node_uid: str
+    requested_at: str
+    reason: str
+    manual: bool = False
+
+    @property
+    def has_timestamp(self) -> bool:
+        """Whether the request has a valid timestamp, which distinguishes it from later requests."""
+        return _is_timestamp(self.requested_at)
+
+    @property
+    def identity(self) -> str:
+        """A key that identifies this request."""
+        return f"{self.node_uid}/{self.requested_at}"
+
+
+@dataclass(frozen=True, slots=True)
+class HandledReclaimRequest:
+    """The last reclaim request that was carried out for a slot.
+
+    Attributes:
+        node_uid: The UID of the node that had the request.
+        requested_at: The request's timestamp, unparsed.
+        reclaim_uid: The UID of the NodeReclaim that carried it out.
+        taken_by_schedule: A schedule window took the machine over without the owner returning it.
+    """
+
+    node_uid: str
+    requested_at: str
+    reclaim_uid: str
+    taken_by_schedule: bool = False
+
+    def serialize(self) -> str:
+        """Return the value of the slot's `last-reclaim` annotation."""
+        body = {"nodeUid": self.node_uid, "requestedAt": self.requested_at, "reclaimUid": self.reclaim_uid}
+        return json.dumps({**body, **({"lent": True} if self.taken_by_schedule else {})}, separators=(",", ":"))
+
+
+def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
+    """Return the node's reclaim request, or None. Only the exact value `true` counts as a request."""
+    if node is None or node.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED) != _TRUE:
+        return None
+    node_annotations = node.metadata.annotations
+    reason = sanitize_message(node_annotations.get(names.ANNOTATION_RECLAIM_REASON, "").strip(), MAX_REASON_LENGTH)
+    return ReclaimRequest(
+        node.name,
+        node.uid,
+        node_annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""),
+        reason or "no reason given",
+        manual=node_annotations.get(names.ANNOTATION_RECLAIM_BY_HAND) == _TRUE,
+    )
+
+
+def last_handled_request(slot: Node) -> HandledReclaimRequest | None:
+    """Return the request recorded on the slot, or None if the annotation is absent or unreadable."""
+    text = slot.metadata.annotations.get(names.ANNOTATION_LAST_RECLAIM)
+    try:
+        body = annotation_values.parse_json(text or "null")
+    except ValueError:
+        return None
+    if not isinstance(body, dict):
+        return None
+    node_uid, requested_at, reclaim_uid = (str(body.get(key, "")) for key in ("nodeUid", "requestedAt", "reclaimUid"))
+    return HandledReclaimRequest(node_uid, requested_at, reclaim_uid, taken_by_schedule=body.get("lent") is True)
+
+
+def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
+    """Return whether this exact request has already been carried out."""
+    last = last_handled_request(slot)
+    return last is not None and (last.node_uid, last.requested_at) == (request.node_uid, request.requested_at)
+
+
+def is_reclaimable(slot: Node, machines: Iterable[ScheduledMachine]) -> bool:
+    """Return whether the slot or one of its ScheduledMachines enables reclaim by setting `killIfCommands`."""
+    return bool(slot.spec.kill_if_commands) or any(entry.spec.kill_if_commands for entry in machines)
+
+
+def pending_reclaim_request(
+    node: CoreNode | None, slot: Node, machines: Iterable[ScheduledMachine]
+) -> ReclaimRequest | None:
+    """Return the node's reclaim request if the slot is reclaimable and has not handled it yet, or None."""
+    request = read_reclaim_request(node)
+    return (
+        request
+        if request is not None and is_reclaimable(slot, machines) and not is_already_handled(request, slot)
+        else None
+    )
+
+
+def return_grace_end(slot: Node) -> datetime | None:
+    """Return the end of the grace period after the machine's last return, or None if there is none."""
+    return annotation_values.read_time(slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL))
+
+
+def is_created_in_return_grace(claim: NodeClaim, slot: Node) -> bool:
+    """Return whether the claim was created before the grace period of the machine's last return ended."""
+    until = return_grace_end(slot)
+    created = claim.metadata.creation_timestamp
+    return until is not None and created is not None and created <= until
+
+
+def _is_timestamp(text: str) -> bool:
+    """Return whether the text is a timestamp with a time zone. Any year is accepted."""
+    if not text or len(text) > _MAX_TIMESTAMP_LENGTH:
+        return False
+    try:
+        return datetime.fromisoformat(text).tzinfo is not None
+    except ValueError:
+        return False

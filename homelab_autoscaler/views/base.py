@@ -1,0 +1,13 @@
+"""The base class of all dataclasses that the JSON API serves."""
+
+from pydantic import ConfigDict
+from pydantic.alias_generators import to_camel
+
+
+class JsonView:
+    """Serializes fields in camelCase and uses attribute docstrings as JSON Schema descriptions."""
+
+    __slots__ = ()
+    __pydantic_config__ = ConfigDict(
+        alias_generator=to_camel, use_attribute_docstrings=True, json_schema_serialization_defaults_required=True
+    )

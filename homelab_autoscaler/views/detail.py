@@ -1,0 +1,151 @@
+"""Builds the detail view of one machine."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.core import Job, Pod
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name, responsible_claim
+from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
+from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.runtime import ApiError, Client, Clock
+from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.runtime.errors import DeadlineExceededError
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.views.energy import last_claim_figures
+from homelab_autoscaler.views.explain import explain_slot, job_state, suggested_commands
+from homelab_autoscaler.views.history import phase_transitions, recent_boots
+from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail
+from homelab_autoscaler.views.reports import DECISION_KINDS, claim_report, machine_energy, machine_report
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.views.machine import MachineObjects
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+_REQUEST_TIME_LIMIT: Final = 2.0
+"""Total seconds allowed for the API requests about one machine."""
+_MESSAGE_CACHE_SIZE: Final = 256
+_MAX_MESSAGE_LENGTH: Final = 400
+
+
+class MachineDetailReader:
+    """Builds machine details from a snapshot and from data that is not cached.
+
+    It reads the Lease of a node that is not Ready and the termination messages of Jobs from the API server. A value is
+    unknown if its request fails or times out. `flags` are appended to every suggested command.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Clock,
+        settings: Settings,
+        schedule_cache: ScheduleStateCache,
+        flags: tuple[str, ...],
+    ) -> None:
+        self._flags = "".join(f" {shlex.quote(flag)}" for flag in flags)
+        self._client = client
+        self._clock = clock
+        self._settings = settings
+        self._schedule_cache = schedule_cache
+        self._heartbeat = HeartbeatTracker(client, clock, settings.lease_silence)
+        self._termination_message = lru_cache(_MESSAGE_CACHE_SIZE)(self._read_termination_message)
+
+    def read(self, machine: MachineObjects, snapshot: PoolSnapshot) -> MachineDetail:
+        """Return the details of a machine from this snapshot."""
+        windows, now = SlotSchedules(self._schedule_cache), machine.at
+        schedule_text, closure = windows.describe(machine.schedules, now), windows.closed_reason(machine.schedules, now)
+        newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
+        with time_limit(self._clock, _REQUEST_TIME_LIMIT):
+            slot_snapshot = self._slot_snapshot(machine, snapshot) if machine.has_read(*DECISION_KINDS) else None
+            jobs = tuple(self._job_report(job, machine) for job in newest_first)
+        return MachineDetail(
+            machine=machine_report(machine, machine_energy(machine), self._schedule_cache, self._settings),
+            facts=tuple(explain_slot(slot_snapshot, self._settings, schedule_text, closure)) if slot_snapshot else None,
+            commands=tuple(line + self._flags for line in suggested_commands(slot_snapshot, closure))
+            if slot_snapshot
+            else (),
+            transitions=phase_transitions(machine.slot),
+            boots=recent_boots(machine.slot),
+            jobs=jobs if machine.has_read(Job) else None,
+            claims=tuple(_claim_reports(machine)) if machine.has_read(NodeClaim) else None,
+        )
+
+    def _slot_snapshot(self, machine: MachineObjects, snapshot: PoolSnapshot) -> SlotSnapshot:
+        claim, identities = (
+            responsible_claim(find_owning_claim(machine.claims)),
+            MachineIdentifier.from_lists(snapshot.slots, snapshot.nodes),
+        )
+        node, heartbeat = identities.get_node(recorded_node_name(claim, machine.slot)), Heartbeat.UNKNOWN
+        with contextlib.suppress(ApiError, DeadlineExceededError):
+            heartbeat = read_heartbeat(self._heartbeat, claim, node)
+        return SlotSnapshot(
+            slot=machine.slot,
+            group=machine.group,
+            claims=tuple(machine.claims),
+            reclaim=machine.reclaim,
+            node=node,
+            jobs=tuple(machine.jobs),
+            heartbeat=heartbeat,
+            now=machine.at,
+            off_settle=self._settings.off_settle,
+            identity=identities.check(machine.slot, node),
+            schedules=tuple(machine.schedules),
+        )
+
+    def _job_report(self, job: Job, machine: MachineObjects) -> JobReport:
+        message, failed = "", job.condition("Failed")
+        if job.finished:
+            with contextlib.suppress(ApiError, DeadlineExceededError):
+                message = self._termination_message(job.namespace, job.uid)
+        if not message and failed is not None:
+            message = failed.message or failed.reason
+        started = job.status.start_time or job.metadata.creation_timestamp
+        return JobReport(
+            job.name, job_type(job), job_state(job, machine.slot, machine.reclaim), started, message or None
+        )
+
+    def _read_termination_message(self, namespace: str, uid: str) -> str:
+        pods = self._client.list(Pod, namespace, label_selector=f"controller-uid={uid}").items
+        now = self._clock.now()
+        for pod in sorted(pods, key=lambda pod: pod.metadata.creation_timestamp or now, reverse=True):
+            for container in (*pod.status.container_statuses, *pod.status.init_container_statuses):
+                if container.terminated is not None:
+                    code, message = container.terminated
+                    return (
+                        sanitize_message(redact_command_line(message).strip().partition("\n")[0], _MAX_MESSAGE_LENGTH)
+                        or f"exit code {code}"
+                    )
+        return ""
+
+
+def _claim_reports(machine: MachineObjects) -> Iterator[ClaimReport]:
+    """Yield the machine's claims, newest first, followed by the slot's last claim if its object is gone."""
+    for claim in sorted(machine.claims, key=lambda item: item.metadata.creation_timestamp or machine.at, reverse=True):
+        yield claim_report(claim, machine)
+    last_claim = machine.slot.status.last_claim
+    if last_claim is not None and all(claim.uid != last_claim.uid for claim in machine.claims):
+        yield ClaimReport(
+            name=last_claim.name,
+            phase=last_claim.phase,
+            call=last_claim.call,
+            reason=last_claim.reason,
+            withdrawn=last_claim.withdrawn_at is not None,
+            requested_at=last_claim.requested_at,
+            deadline_at=None,
+            expires_at=None,
+            energy=last_claim_figures(last_claim, machine.group),
+        )

@@ -1,0 +1,297 @@
+"""Computes uptime, energy, cost and savings for machines, pools and claims.
+
+Each figure is the stored record plus the time since that record was last written. Unknown values are None, never 0.
+Cost uses the pool's current price. See docs/design/energy.md.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api.v2alpha1.energy import MAX_ENERGY_DAYS, EnergySource, EnergyState
+from homelab_autoscaler.phase.energy import (
+    JOULES_PER_KWH,
+    EnergyInterval,
+    add_to_counters,
+    claim_energy,
+    energy_source,
+    epoch_seconds,
+    estimated_watts,
+    manager_absences,
+    pool_tariff,
+    possibly_on_since,
+    start_of_day,
+    sum_tallies,
+)
+from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.zones import zone_or_utc
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import ClaimPhase, Group, LastClaim, Node, NodeClaim
+    from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, EnergyTotals, Tariff
+    from homelab_autoscaler.phase.energy import CounterValues
+
+_TOTALS_LAG: Final = 5
+"""Seconds by which monotonic totals lag behind. The write that closes the open interval may still be in flight."""
+
+
+class EnergyPeriod(IntEnum):
+    """A number of days in the pool's time zone, ending with today."""
+
+    TODAY = 1
+    WEEK = 7
+    MONTH = MAX_ENERGY_DAYS
+
+
+@dataclass(frozen=True, slots=True)
+class Figures(JsonView):
+    """Uptime, energy and cost over a period."""
+
+    on_hours: float | None = None
+    unknown_hours: float | None = None
+    """Hours with an unknown power state. They count neither as uptime nor toward savings."""
+    kwh: float | None = None
+    source: str | None = None
+    """Where kwh and cost come from: measured, declared (estimated) or mixed."""
+    cost: float | None = None
+    saved_kwh: float | None = None
+    """Energy saved compared with idling instead of being off, based on estimated watts."""
+    saved_cost: float | None = None
+    currency: str | None = None
+    """Null if no price is set, or for a sum over different currencies."""
+    partial: bool = False
+    """Whether hours or machines with unknown energy use were left out."""
+
+
+@dataclass(frozen=True, slots=True)
+class EnergyUsage:
+    """The energy use of one or more machines.
+
+    Attributes:
+        periods: The figures for each requested period.
+        time_zone: The time zone that defines a day. None for a sum over different time zones.
+        since: When recording began, or None if there is no record yet.
+        watts_now: The current power draw. Always an estimate, because meters are not polled.
+        kwh_total: The total since recording began. It must never decrease while the slots exist, so a metered session
+            is added only when it ends.
+    """
+
+    periods: Mapping[EnergyPeriod, Figures]
+    time_zone: str | None = None
+    since: datetime | None = None
+    watts_now: float | None = None
+    kwh_total: float | None = None
+
+
+def slot_energy(
+    slot: Node, group: Group | None, now: datetime, periods: Iterable[EnergyPeriod] = EnergyPeriod
+) -> EnergyUsage:
+    """Return the energy use of one machine. `group` is its pool."""
+    tariff, packed = pool_tariff(group), slot.status.energy
+    zone = zone_or_utc(tariff.time_zone)
+    if packed is None:
+        return EnergyUsage(dict.fromkeys(periods, Figures()), str(zone))
+    record, days, today = packed.without_days(), packed.days(), now.astimezone(zone).date()
+    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_absences(group))
+    has_estimate = estimated_watts(slot, EnergyState.ON)[0] is not None
+    figures = {}
+    for period in periods:
+        first_day = today - timedelta(days=period - 1)
+        first_day_key = first_day.isoformat()
+        recorded_days = [day_tally for date, day_tally in days.items() if date >= first_day_key]
+        figures[period] = _tally_figures(
+            sum_tallies([*recorded_days, open_interval.tally(start_of_day(first_day, zone))]),
+            tariff,
+            has_estimate=has_estimate,
+        )
+    total = record.total_joules + _confirmed_interval(slot, record, now).tally().joules
+    kwh_total = total / JOULES_PER_KWH if total or has_estimate else None
+    return EnergyUsage(figures, str(zone), record.since, _watts_now(slot, record), kwh_total)
+
+
+def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] = EnergyPeriod) -> EnergyUsage:
+    """Add up the energy use of several machines. Each of them must have figures for all `periods`."""
+    zones = {machine.time_zone for machine in machines}
+    return EnergyUsage(
+        {period: _sum_figures([machine.periods[period] for machine in machines]) for period in periods},
+        zones.pop() if len(zones) == 1 else None,
+        min((machine.since for machine in machines if machine.since), default=None),
+        _sum_known(machine.watts_now for machine in machines),
+        _sum_known(machine.kwh_total for machine in machines),
+    )
+
+
+def claim_figures(claim: NodeClaim, slot: Node | None, group: Group | None, now: datetime) -> Figures:
+    """Return a claim's energy use so far, or its final use if it has ended. Claims have no savings."""
+    return _usage_figures(
+        claim_energy(claim, slot, manager_absences(group), now) if slot and claim.active else claim.status.energy, group
+    )
+
+
+def last_claim_figures(last_claim: LastClaim, group: Group | None) -> Figures:
+    """Return the energy use of the last claim recorded in a slot's status."""
+    return _usage_figures(last_claim.energy, group)
+
+
+def energy_counters(
+    slot: Node, group: Group | None, since: datetime, now: datetime
+) -> tuple[CounterValues, int | None] | None:
+    """Return the slot's counters and its estimated watts, or None if it has no energy record.
+
+    The counters cover the time since `since`, which is when this operator process became the leader.
+    """
+    if slot.status.energy is None:
+        return None
+    record = slot.status.energy.without_days()
+    unrecorded = _confirmed_interval(slot, record, now).tally(epoch_seconds(since))
+    return add_to_counters(record, unrecorded, pool_tariff(group), since), _watts_now(slot, record)
+
+
+def _confirmed_interval(slot: Node, record: EnergyRecord, now: datetime) -> EnergyInterval:
+    """Return the part of the open interval that is safe to add to a total that must never decrease."""
+    return EnergyInterval.from_open(slot, record.open, epoch_seconds(now) - _TOTALS_LAG).without_provisional(
+        record.open
+    )
+
+
+def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
+    state = record.open.state
+    return None if state is EnergyState.OFF and possibly_on_since(slot) else estimated_watts(slot, state)[0]
+
+
+def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -> Figures:
+    """Convert a tally to figures. `has_estimate` tells whether the slot has estimated watts."""
+    if tally.unknown_seconds and not (tally.on_seconds or tally.joules or tally.saved_joules):
+        has_estimate = False  # The power state is unknown for the whole period.
+    kwh = tally.joules / JOULES_PER_KWH if tally.joules or has_estimate else None
+    saved = tally.saved_joules / JOULES_PER_KWH if tally.saved_joules or has_estimate else None
+    return Figures(
+        on_hours=tally.on_seconds / 3600,
+        unknown_hours=tally.unknown_seconds / 3600,
+        kwh=kwh,
+        source=None if kwh is None else energy_source(tally),
+        cost=_cost(kwh, tariff),
+        saved_kwh=saved,
+        saved_cost=_cost(saved, tariff),
+        currency=tariff.currency,
+        partial=kwh is not None and tally.unrated_seconds > 0,
+    )
+
+
+def _usage_figures(usage: ClaimEnergy | None, group: Group | None) -> Figures:
+    if usage is None:
+        return Figures()
+    kwh, tariff = None if usage.joules is None else usage.joules / JOULES_PER_KWH, pool_tariff(group)
+    return Figures(usage.on_seconds / 3600, None, kwh, usage.source, _cost(kwh, tariff), currency=tariff.currency)
+
+
+def _cost(kwh: float | None, tariff: Tariff) -> float | None:
+    return None if kwh is None or tariff.price_per_kwh is None else kwh * float(tariff.price_per_kwh)
+
+
+def _sum_figures(parts: Sequence[Figures]) -> Figures:
+    known = [part for part in parts if part.kwh is not None]
+    sources = {part.source for part in known if part.kwh} or {part.source for part in known}
+    currencies = {part.currency for part in known}
+    currency = currencies.pop() if len(currencies) == 1 else None
+    return Figures(
+        on_hours=_sum_known(part.on_hours for part in parts),
+        unknown_hours=_sum_known(part.unknown_hours for part in parts),
+        kwh=_sum_known(part.kwh for part in known),
+        source=EnergySource.MIXED if len(sources) > 1 else next(iter(sources), None),
+        cost=_sum_known(part.cost for part in known) if currency else None,
+        saved_kwh=_sum_known(part.saved_kwh for part in parts),
+        saved_cost=_sum_known(part.saved_cost for part in parts) if currency else None,
+        currency=currency,
+        partial=bool(known) and any(part.partial or (part.kwh is None and part.on_hours != 0) for part in parts),
+    )
+
+
+def _sum_known(values: Iterable[float | None]) -> float | None:
+    known = [value for value in values if value is not None]
+    return sum(known) if known else None
+
+
+class ClaimEnergyRow(NamedTuple):
+    """A claim and its total energy use."""
+
+    name: str
+    slot: str
+    phase: ClaimPhase
+    ended: datetime | None
+    figures: Figures
+
+
+@dataclass(frozen=True, slots=True)
+class EnergySummary:
+    """The energy use of the machines, pools and claims in a namespace at one point in time.
+
+    Attributes:
+        machines: The use of each machine, by slot name.
+        groups: The sum over each pool's machines, by pool name.
+        claims: Active claims, and claims that ended within the longest period and still exist or are a slot's last
+            claim.
+        warnings: Problems with a pool's `spec.energy`.
+    """
+
+    at: datetime
+    machines: Mapping[str, EnergyUsage]
+    groups: Mapping[str, EnergyUsage]
+    claims: Sequence[ClaimEnergyRow]
+    warnings: Sequence[str]
+
+    @classmethod
+    def build(
+        cls,
+        slots: Iterable[Node],
+        groups: Iterable[Group],
+        claims: Iterable[NodeClaim],
+        now: datetime,
+        periods: Sequence[EnergyPeriod],
+    ) -> EnergySummary:
+        """Build the summary for these slots. Pools and claims of other slots are ignored."""
+        pools = {group.name: group for group in groups}
+        claims_by_slot, usage_by_pool = defaultdict(list), defaultdict(list)
+        for claim in claims:
+            claims_by_slot[claim.slot_name].append(claim)
+        machines, rows = {}, []
+        for slot in sorted(slots, key=lambda slot: (slot.group, slot.name)):
+            group = pools.get(slot.group)
+            machines[slot.name] = slot_energy(slot, group, now, periods)
+            usage_by_pool[slot.group].append(machines[slot.name])
+            zone = zone_or_utc(pool_tariff(group).time_zone)
+            cutoff = start_of_day(now.astimezone(zone).date() - timedelta(days=max(periods) - 1), zone)
+            rows += [
+                row
+                for row in _claim_rows(slot, group, claims_by_slot[slot.name], now)
+                if epoch_seconds(row.ended or now) >= cutoff
+            ]
+        pool_totals = {name: sum_energy(usage, periods) for name, usage in usage_by_pool.items() if name}
+        warnings = [
+            f'pool {name}: spec.energy.timeZone "{configured_zone}" is no time zone, so days are those of UTC: write a name '
+            "like Europe/Berlin"
+            for name, usage in pool_totals.items()
+            if (configured_zone := pool_tariff(pools.get(name)).time_zone) != usage.time_zone
+        ]
+        return cls(now, machines, pool_totals, rows, warnings)
+
+
+def _claim_rows(
+    slot: Node, group: Group | None, claims: Sequence[NodeClaim], now: datetime
+) -> Iterator[ClaimEnergyRow]:
+    last_claim = slot.status.last_claim
+    if last_claim is not None and all(claim.uid != last_claim.uid for claim in claims):
+        yield ClaimEnergyRow(
+            last_claim.name, slot.name, last_claim.phase, last_claim.finished_at, last_claim_figures(last_claim, group)
+        )
+    for claim in claims:
+        yield ClaimEnergyRow(
+            claim.name, slot.name, claim.phase, claim.status.finished_at, claim_figures(claim, slot, group, now)
+        )

@@ -1,0 +1,275 @@
+"""Explains why a machine is on or off, what happens next, and what the user can do.
+
+The `explain` command and the web UI show these lines. See docs/design/decision-table.md for the rules.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_api.fivespot.v1alpha1 import MachineCondition
+from homelab_api.meta import format_duration, format_time
+from homelab_api.polarity import Severity
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeReclaim, ReclaimCondition, SlotCondition
+from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
+from homelab_autoscaler.controllers.slot import conditions as slot_checks
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.lock import read_lock
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec
+from homelab_autoscaler.phase import Operation, matching_rule, next_event
+from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.views.models import Line
+from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_api.core import Job
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+    from homelab_autoscaler.settings import Settings
+
+_USER_ACTIONS: Final = {
+    0: "homelab-autoscaler return {slot}, when the owner is done with the machine",
+    1: "homelab-autoscaler claim {slot}",
+    2: "homelab-autoscaler claim {slot}, to keep it on",
+    3: "homelab-autoscaler unclaim {slot}",
+    4: "homelab-autoscaler unclaim {slot}",
+    5: "homelab-autoscaler unclaim {slot}: the boot is reversed to its end",
+    6: "homelab-autoscaler unclaim {slot}",
+    7: "remove what makes the node unusable, or homelab-autoscaler unclaim {slot}",
+    8: "look at the machine and its node, or homelab-autoscaler unclaim {slot}",
+    9: "nothing: a withdrawn claim is not taken back; claim the slot again once it is off",
+    10: "nothing: it ends by itself once the machine is surely off",
+    11: "homelab-autoscaler claim {slot}, once it is off",
+    12: "homelab-autoscaler claim {slot}",
+}
+"""The suggested user action for each rule of the decision table, by rule number."""
+
+
+def explain_slot(
+    snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closure: ClosedSchedule | None = None
+) -> list[Line]:
+    """Return the slot's inputs, the matching rule, its operations and deadlines, and a suggested action.
+
+    Args:
+        snapshot: The slot and its related objects.
+        settings: The operator's settings.
+        schedule_text: The state of the slot's schedule, or "" if it has none.
+        closure: Why the schedule forbids a claim now, or None if it allows one.
+    """
+    inputs = snapshot.decision_input()
+    matched_rule = matching_rule(inputs)
+    operation = next_event(inputs)
+    lines = (
+        ("slot", f"{snapshot.slot.name} in pool {snapshot.slot.group or '(none)'}, node {snapshot.node_name}"),
+        ("held", f"yes: {sanitize_message(snapshot.reclaim.spec.reason) or 'reclaimed'}" if snapshot.reclaim else "no"),
+        ("claim", _describe_claim(snapshot)),
+        *((("frozen", snapshot.freeze.message),) if snapshot.freeze else ()),
+        *((("hours", schedule_text),) if schedule_text else ()),
+        ("power", f"{wording.power_from_snapshot(snapshot)}: {wording.describe_power(snapshot)}"),
+        ("usable", "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"),
+        (f"row {matched_rule.number}", matched_rule.title),
+        ("reports", matched_rule.slot_phase),
+        ("runs", matched_rule.action),
+        (
+            "fires now",
+            _describe_next_operation(snapshot, operation)
+            if operation
+            else f"nothing{_delay_reason(snapshot, matched_rule.operation is not None)}",
+        ),
+        *(("owed", text) for text in _describe_pending_shutdown(snapshot)),
+        *(
+            ("job", f"{job.name} ({job_type(job)}): {job_state(job, snapshot.slot, snapshot.reclaim)}")
+            for job in snapshot.jobs
+        ),
+        *(("condition", f"{entry.type}: {entry.message or entry.reason}") for entry in _abnormal_conditions(snapshot)),
+    )
+    return [
+        *(Line(*line) for line in lines),
+        *_deadline_lines(snapshot, settings),
+        Line("you can", _suggested_action(snapshot, matched_rule.number, closure)),
+    ]
+
+
+def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -> tuple[str, ...]:
+    """Return shell commands for the slot: those in the suggested action, and others that apply now."""
+    slot = snapshot.slot
+    suggested = re.findall(
+        r"homelab-autoscaler \w+ [\w.-]+(?: --force)?",
+        _suggested_action(snapshot, matching_rule(snapshot.decision_input()).number, closure),
+    )
+    verbs = (
+        ("explain",)
+        if snapshot.is_reclaimed or slot.deleting or not snapshot.has_machine_owner
+        else ("reclaim", "explain")
+    )
+    lines = (*suggested, *(f"homelab-autoscaler {verb} {slot.name}" for verb in verbs))
+    return tuple(f"{line} -n {slot.namespace}" for line in lines)
+
+
+def _suggested_action(snapshot: SlotSnapshot, rule_number: int, closure: ClosedSchedule | None) -> str:
+    """Return what the user can do. A slot that is being deleted accepts no new claims."""
+    if snapshot.slot.deleting:
+        abandon_hint = f'annotate the slot with {names.ANNOTATION_ABANDON}="{snapshot.slot.uid}"'
+        return f"wait: it goes when its machine is off; to let it go with the machine as it is, {abandon_hint}"
+    text, claim_command = _USER_ACTIONS[rule_number], "homelab-autoscaler claim {slot}"
+    if closure is not None and text.startswith(claim_command):
+        forced_command = f"{claim_command} --force"
+        text = "switch the schedule's killSwitch off" if closure.killed else text.replace(claim_command, forced_command)
+    return text.format(slot=snapshot.slot.name)
+
+
+def _describe_pending_shutdown(snapshot: SlotSnapshot) -> list[str]:
+    """Describe the slot's pending shutdown, if it has one."""
+    messages = [entry.message for entry in slot_checks.pending_shutdown_conditions(snapshot)]
+    if not messages and snapshot.has_pending_shutdown:
+        messages.append("a shutdown: the machine was committed, and nothing has proven that it went off again")
+    return messages
+
+
+def _describe_claim(snapshot: SlotSnapshot) -> str:
+    claim = snapshot.owning_claim
+    if claim is None:
+        return "none"
+    deleting = ", withdrawn" if claim.deleting else ""
+    reason = f" ({claim.status.reason})" if claim.status.reason else ""
+    attempt = f", attempt {claim.status.attempt}" if claim.status.attempt else ""
+    return f"{claim.name}: {claim.phase}{reason}{deleting}, asked by {claim.spec.call}{attempt}"
+
+
+def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation) -> str:
+    if snapshot.freeze is not None:
+        return f"nothing: {operation} waits for the end of the freeze"
+    return (
+        f"nothing: {operation} would, but its manager only watches"
+        if is_pool_in_dry_run(snapshot.group)
+        else str(operation)
+    )
+
+
+def _delay_reason(snapshot: SlotSnapshot, rule_has_operation: bool) -> str:  # noqa: FBT001 - private, with a single caller
+    """Return a suffix that says why the rule's operation is not triggered, or "" if the rule has none."""
+    if not rule_has_operation:
+        return ""
+    if snapshot.extra_claims:
+        return ": more than one live claim names the slot; the older ones end first"
+    return ": an operation of the slot is not over yet"
+
+
+def job_state(job: Job, slot: Node, reclaim: NodeReclaim | None) -> str:
+    """Return the state of a Job as a short phrase."""
+    if job.finished:
+        return "succeeded" if job.succeeded else "failed"
+    conditions = (*slot.status.conditions, *_abnormal_reclaim_conditions(reclaim))
+    if any(condition.reason == events.JOB_CANNOT_START and job.name in condition.message for condition in conditions):
+        return "cannot start"
+    return "waits for its release" if job.suspended else "runs"
+
+
+def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:
+    entries = [
+        *SlotCondition.abnormal(snapshot.slot.status.conditions),
+        *ClaimCondition.abnormal(snapshot.owning_claim.status.conditions if snapshot.owning_claim else ()),
+    ]
+    # A condition that is on both the slot and the claim is shown once.
+    unique = {(condition.type, condition.message): condition for condition in entries}
+    return [*unique.values(), *_abnormal_reclaim_conditions(snapshot.reclaim)]
+
+
+def _abnormal_reclaim_conditions(reclaim: NodeReclaim | None) -> list[Condition]:
+    return ReclaimCondition.abnormal(reclaim.status.conditions if reclaim else ())
+
+
+def _deadline_lines(snapshot: SlotSnapshot, settings: Settings) -> list[Line]:
+    """Return a line for each deadline or timer that affects the slot."""
+    lines = []
+    lock = read_lock(snapshot.slot)
+    if lock is not None:
+        until = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
+        lines.append(Line("until", f"lock for {lock.describe()}", until))
+    claim = snapshot.owning_claim
+    if claim is not None and claim.in_boot_window and claim.spec.deadline_at:
+        lines.append(Line("until", "the boot has to be done", claim.spec.deadline_at))
+    if claim is not None and claim.wants_machine and claim.spec.expires_at:
+        lines.append(Line("until", "its claim ends, and the machine is switched off", claim.spec.expires_at))
+    drain = _drain_deadline_line(snapshot)
+    if drain:
+        lines.append(drain)
+    settle = snapshot.settle_until()
+    if settle is not None:
+        lines.append(Line("until", "the machine may look on though it was switched off", settle))
+    last_claim = snapshot.slot.status.last_claim
+    backoff_until = exhausted_until(last_claim, settings) if is_exhausted(last_claim, snapshot.now, settings) else None
+    if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
+        lines.append(Line("until", "not offered, its boots failed too often", backoff_until))
+    return lines
+
+
+def _drain_deadline_line(snapshot: SlotSnapshot) -> Line | None:
+    """Return a line with the deadline of the running drain and the field that sets it, or None."""
+    rules, since = effective_drain_spec(snapshot), current_drain_start(snapshot)
+    if (
+        rules is None
+        or since is None
+        or not snapshot.needs_drain
+        or next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE
+    ):
+        return None
+    until = since + rules.timeout
+    if until <= snapshot.now:
+        return None
+    limit_source = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
+    limit = f"{limit_source}, {format_duration(rules.timeout)}"
+    return Line("until", f"the drain ends, whatever is left on the node ({limit})", until)
+
+
+def explain_capi_machine(machine: ScheduledMachine) -> list[Line]:
+    """Explain why a Cluster API machine is in or out of the cluster, and what the user can do.
+
+    Only the ScheduledMachine is used, so the user needs no permissions for Cluster API resources.
+    """
+    return [Line(title, sanitize_message(text)) for title, text in _capi_lines(machine)]
+
+
+def _capi_lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
+    status, reclaim_status = machine.status, machine.status.reclaim
+    node = f"node {status.node_ref.name}" if status.node_ref else "no node"
+    yield "machine", f"{machine.name} of Cluster API, in cluster {machine.spec.cluster_name}, {node}"
+    if status.phase is None:
+        yield "reports", "nothing: no manager has ever looked at it"
+        yield "you can", "see that a manager runs, with the component cluster-api"
+        return
+    if status.observed_generation != machine.metadata.generation:
+        yield "behind", "no manager has looked at it since its spec changed"
+    if reclaim_status is not None and is_capi_reclaimed(machine):
+        since = (
+            f"since {format_time(reclaim_status.handled_at)}" if reclaim_status.handled_at else "it is being cleared"
+        )
+        yield "held", f"{'by hand' if reclaim_status.by_hand else 'yes'}, {since}: {reclaim_status.reason}"
+    yield "reports", f"{status.phase}: {status.message}"
+    for entry in status.conditions:
+        if entry.type == MachineCondition.SCHEDULED:
+            yield "hours", entry.message
+        elif MachineCondition.severity(entry) is not Severity.NORMAL:
+            yield "condition", f"{entry.type}: {entry.message or entry.reason}"
+    yield "you can", _suggested_capi_action(machine)
+
+
+def _suggested_capi_action(machine: ScheduledMachine) -> str:
+    if machine.deleting:
+        return "wait: it goes when its Machine and the parts of that are gone"
+    if machine.spec.kill_switch:
+        return "set spec.killSwitch to false"
+    if is_capi_reclaimed(machine):
+        return f"homelab-autoscaler return sm/{machine.name}, when the owner is done with the machine"
+    if not machine.spec.schedule.enabled:
+        return "set spec.schedule.enabled to true"
+    return f"homelab-autoscaler schedule {machine.name}, with --extend or --skip to change its hours for once"

@@ -1,0 +1,78 @@
+"""Derives a phase timeline, transitions and boots from the history in a slot's status."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from itertools import zip_longest
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import Node, SlotPhase
+from homelab_autoscaler.views.models import Boot, Span, Transition
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_autoscaler.phase.history import HistoryLimits
+
+DAY: Final = timedelta(hours=24)
+
+
+def phase_timeline(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Span, ...]:
+    """Return the slot's phases over the last 24 hours, as far back as its history reaches.
+
+    The history is a ring buffer. If it is not full, entries were dropped only because of their age, so the phase before
+    the first entry has lasted since the start of the retention window. If it is full, the time before the first entry
+    is unknown.
+    """
+    status, entries = slot.status, slot.status.recent_transitions
+    starts = [(entry.at, entry.to, reason) for entry, reason in zip(entries, _transition_reasons(slot), strict=True)]
+    if not entries and status.phase and status.last_transition_time:
+        starts = [(status.last_transition_time, status.phase, "")]
+    elif entries and entries[0].from_phase and len(entries) < limits.history_ring:
+        since = max(now - timedelta(seconds=limits.history_window), slot.metadata.creation_timestamp or now)
+        if since < entries[0].at:
+            starts.insert(0, (since, entries[0].from_phase, ""))
+    cutoff = now - DAY
+    ends = [*(at for at, _, _ in starts[1:]), None]
+    return tuple(
+        Span(phase, max(at, cutoff), end, reason or None)
+        for (at, phase, reason), end in zip(starts, ends, strict=False)
+        if end is None or (end > cutoff and end >= at)
+    )
+
+
+def phase_transitions(slot: Node) -> tuple[Transition, ...]:
+    """Return the slot's phase transitions, newest first."""
+    entries = zip(slot.status.recent_transitions, _transition_reasons(slot), strict=True)
+    return tuple(
+        Transition(entry.at, entry.from_phase, entry.to, entry.claim or None, reason or None)
+        for entry, reason in entries
+    )[::-1]
+
+
+def _transition_reasons(slot: Node) -> Iterator[str]:
+    """Yield each transition's reason, or "" if it repeats the previous one.
+
+    A transition stores its claim's latest reason. Without this filter, a shutdown could show `MachineReady` as its
+    reason.
+    """
+    previous = None
+    for entry in slot.status.recent_transitions:
+        yield "" if (entry.claim, entry.reason) == previous else entry.reason
+        previous = entry.claim, entry.reason
+
+
+def recent_boots(slot: Node) -> tuple[Boot, ...]:
+    """Return the boots that the slot counted and still has transitions for, newest first."""
+    entries, activation_times = slot.status.recent_transitions, set(slot.status.recent_activations)
+    result = []
+    for entry, following in zip_longest(entries, entries[1:]):
+        if entry.at not in activation_times or entry.from_phase is SlotPhase.BOOTING:
+            continue
+        if entry.to is SlotPhase.READY:
+            result.append(Boot(entry.at, None, True))
+        elif entry.to is SlotPhase.BOOTING and following is None:
+            result.append(Boot(entry.at, None, None))
+        elif entry.to is SlotPhase.BOOTING:
+            result.append(Boot(entry.at, (following.at - entry.at).total_seconds(), following.to is SlotPhase.READY))
+    return tuple(reversed(result))

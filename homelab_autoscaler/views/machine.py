@@ -1,0 +1,142 @@
+"""Groups the objects of a snapshot by slot, iterating over each kind only once."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, TypeVar
+
+from homelab_api.core import CoreNode, Job, Pod
+from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
+from homelab_autoscaler.lifecycle.snapshot_readers import (
+    node_name_of_slot,
+    slot_of_claim,
+    slot_of_job,
+    slot_of_scheduled_machine,
+)
+from homelab_autoscaler.phase import find_owning_claim
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Iterable, Sequence
+    from datetime import datetime
+
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.meta import KubeObject
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class MachineObjects:
+    """A slot and the objects that belong to it.
+
+    Attributes:
+        key: `<namespace>/<slot>`.
+        claim: The active claim that owns the slot.
+        claims: All claims for the slot, including finished ones.
+        duplicate_slots: The names of other slots that refer to the same node.
+        pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if pods were not read.
+        at: The time of the snapshot.
+        unread: The kinds that the snapshot did not read.
+    """
+
+    key: str
+    slot: Node
+    group: Group | None
+    claim: NodeClaim | None
+    claims: Sequence[NodeClaim]
+    reclaim: NodeReclaim | None
+    node: CoreNode | None
+    jobs: Sequence[Job]
+    schedules: Sequence[ScheduledMachine]
+    duplicate_slots: tuple[str, ...]
+    pod_count: int | None
+    at: datetime
+    unread: frozenset[type[KubeObject]]
+
+    def has_read(self, *kinds: type[KubeObject]) -> bool:
+        """Return whether the snapshot read all of these kinds."""
+        return self.unread.isdisjoint(kinds)
+
+    @property
+    def version(self) -> Hashable:
+        """A cache key that changes when one of the objects changes, and at the start of every minute.
+
+        The Group's status is excluded, so that an update of its counters does not invalidate every machine.
+        """
+        parts = (self.slot, self.reclaim, self.node, *self.claims, *self.jobs, *self.schedules)
+        pool = self.group.metadata if self.group else None
+        return (
+            *(part.metadata.resource_version if part else None for part in parts),
+            (pool.uid, pool.generation, *pool.annotations.items()) if pool else None,
+            self.duplicate_slots,
+            self.pod_count,
+            self.unread,
+            self.at.timestamp() // 60,
+        )
+
+
+def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
+    """Return one entry per slot, sorted by namespace, pool and name."""
+    groups = {(group.namespace, group.name): group for group in snapshot.groups}
+    reclaims = {f"{reclaim.namespace}/{reclaim.name}": reclaim for reclaim in snapshot.reclaims}
+    nodes = {node.name: node for node in snapshot.nodes}
+    claims, jobs = _index_by(snapshot.claims, slot_of_claim), _index_by(snapshot.jobs, slot_of_job)
+    schedules, slots_by_node = (
+        _index_by(snapshot.schedules, slot_of_scheduled_machine),
+        _index_by(snapshot.slots, node_name_of_slot),
+    )
+    pod_counts = Counter(pod.spec.node_name for pod in snapshot.pods if _is_workload_pod(pod))
+    result = []
+    for slot in sorted(snapshot.slots, key=lambda slot: (slot.namespace, slot.group, slot.name)):
+        key = f"{slot.namespace}/{slot.name}"
+        owning = find_owning_claim(claims[key]) if key in claims else None
+        claim = owning if owning is not None and owning.active else None
+        node_name = recorded_node_name(claim, slot)
+        result.append(
+            MachineObjects(
+                key=key,
+                slot=slot,
+                group=groups.get((slot.namespace, slot.group)),
+                claim=claim,
+                claims=claims.get(key, ()),
+                reclaim=reclaims.get(key),
+                node=nodes.get(node_name),
+                jobs=jobs.get(key, ()),
+                schedules=schedules.get(key, ()),
+                duplicate_slots=tuple(
+                    other.name for other in slots_by_node[slot.spec.kubernetes_node_name] if other is not slot
+                ),
+                pod_count=None if Pod in snapshot.unread else pod_counts[node_name],
+                at=snapshot.at,
+                unread=snapshot.unread,
+            )
+        )
+    return result
+
+
+def find_machine(snapshot: PoolSnapshot, namespace: str, name: str) -> MachineObjects | None:
+    """Return the entry for the named slot, or None if the slot does not exist."""
+    slot = next((slot for slot in snapshot.slots if (slot.name, slot.namespace) == (name, namespace)), None)
+    if slot is None:
+        return None
+    node_name = slot.spec.kubernetes_node_name
+    narrowed = replace(
+        snapshot, slots=tuple(other for other in snapshot.slots if other.spec.kubernetes_node_name == node_name)
+    )
+    return next(machine for machine in group_by_slot(narrowed) if machine.slot is slot)
+
+
+def _index_by(objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[str, list[T]]:
+    index = defaultdict(list)
+    for entry in objects:
+        for key in keys(entry):
+            index[key].append(entry)
+    return index
+
+
+def _is_workload_pod(pod: Pod) -> bool:
+    finished = pod.status.phase in {"Succeeded", "Failed"}
+    return not finished and all(owner.kind != "DaemonSet" for owner in pod.metadata.owner_references)

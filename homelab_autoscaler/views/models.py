@@ -1,0 +1,231 @@
+"""The data that the web UI shows and the JSON API serves.
+
+These classes are a public API. Fields may be added, but not removed or changed. None means unknown or not applicable.
+Timestamps are in UTC.
+"""
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Annotated
+
+from pydantic import Field
+
+from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.views.energy import Figures
+
+
+@dataclass(frozen=True, slots=True)
+class EnergyReport(JsonView):
+    """The energy use of one or more machines."""
+
+    watts: float | None
+    """The current power draw. Always an estimate, because meters are not polled."""
+    kwh_total: Annotated[float | None, Field(serialization_alias="energyKWhTotal")]
+    """The total since recording began. It never decreases while the slots exist."""
+    time_zone: str | None
+    """The time zone that defines a day. Null for a sum over different time zones."""
+    today: Figures
+    last_7_days: Figures
+    last_31_days: Figures
+
+
+@dataclass(frozen=True, slots=True)
+class Counts(JsonView):
+    """Numbers of machines by state."""
+
+    machines: int
+    on: int | None
+    """Machines with a kubelet heartbeat."""
+    off: int | None
+    """Machines that are off with no sign to the contrary.
+
+    A machine that has just been requested is neither on nor off.
+    """
+    wanted: int | None
+    """Machines that a claim requests."""
+    free: int | None
+    """Machines that could be claimed and powered on now."""
+    exhausted: int
+    """Machines that failed to boot too many times."""
+    reclaimed: int
+    """Machines that their owners have reclaimed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Refusal(JsonView):
+    """A condition that reports a rejected or blocked operation."""
+
+    kind: str
+    namespace: str
+    name: str
+    condition: str
+    message: str
+    since: datetime | None
+
+
+@dataclass(frozen=True, slots=True)
+class Span(JsonView):
+    """An interval that a slot spent in one phase."""
+
+    phase: str
+    start: datetime
+    end: datetime | None
+    """Null while the phase continues."""
+    reason: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class ClaimReport(JsonView):
+    """A NodeClaim: a request for a machine to be on."""
+
+    name: str
+    phase: str
+    call: str | None
+    reason: str | None
+    withdrawn: bool
+    requested_at: datetime | None
+    deadline_at: datetime | None
+    """The boot deadline. Null once the boot has ended."""
+    expires_at: datetime | None
+    energy: Figures
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleReport(JsonView):
+    """A ScheduledMachine."""
+
+    namespace: str
+    name: str
+    slot: str | None
+    """Null for a Cluster API machine."""
+    phase: str | None
+    message: str
+    open: bool
+    changes_at: datetime | None
+    """When the window closes if it is open, or opens if it is closed."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReclaimReport(JsonView):
+    """A machine that its owner has reclaimed."""
+
+    namespace: str
+    name: str
+    slot: str | None
+    """Null for a Cluster API machine."""
+    phase: str | None
+    source: str
+    reason: str
+    since: datetime | None
+
+
+@dataclass(frozen=True, slots=True)
+class MachineReport(JsonView):
+    """A slot and its machine."""
+
+    namespace: str
+    name: str
+    group: str
+    phase: str | None
+    since: datetime | None
+    power: str | None
+    """The power state, as the `status` command shows it."""
+    why: str
+    on: bool | None
+    """Null if unknown, which includes a machine that has no heartbeat but is not known to be off."""
+    wanted: bool | None
+    free: bool | None
+    exhausted: bool
+    claim: ClaimReport | None
+    schedule: ScheduleReport | None
+    energy: EnergyReport
+    band: tuple[Span, ...]
+    """The phases of the last 24 hours, oldest first, as far as the slot's history covers them."""
+    refusals: tuple[Refusal, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class GroupReport(JsonView):
+    """A pool. Also used for slots whose Group does not exist."""
+
+    namespace: str
+    name: str
+    health: str | None
+    counts: Counts
+    energy: EnergyReport
+
+
+@dataclass(frozen=True, slots=True)
+class PoolReport(JsonView):
+    """An overview of all pools, machines, reclaims and schedules."""
+
+    counts: Counts
+    energy: EnergyReport
+    groups: tuple[GroupReport, ...]
+    machines: tuple[MachineReport, ...]
+    refusals: tuple[Refusal, ...]
+    """Covers only the resources that could be read."""
+    refusing: int | None
+    """The number of entries in `refusals`. Null if a resource that could add entries was not read."""
+    reclaims: tuple[ReclaimReport, ...] | None
+    schedules: tuple[ScheduleReport, ...] | None
+
+
+@dataclass(frozen=True, slots=True)
+class Line(JsonView):
+    """One line of the output of `explain`."""
+
+    title: str
+    text: str
+    at: datetime | None = None
+    """When the wait that this line describes ends."""
+
+
+@dataclass(frozen=True, slots=True)
+class Transition(JsonView):
+    """A phase change of a slot."""
+
+    at: datetime
+    before: str | None
+    phase: str
+    claim: str | None
+    reason: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class Boot(JsonView):
+    """One boot of a machine."""
+
+    at: datetime
+    seconds: float | None
+    """Null during the boot, or if the operator did not observe its start."""
+    ready: bool | None
+    """Whether the boot resulted in a usable node. Null during the boot."""
+
+
+@dataclass(frozen=True, slots=True)
+class JobReport(JsonView):
+    """A lifecycle Job."""
+
+    name: str
+    type: str
+    state: str
+    started_at: datetime | None
+    """The start time, or the creation time while the Job is suspended."""
+    end: str | None
+    """The first line of the termination message."""
+
+
+@dataclass(frozen=True, slots=True)
+class MachineDetail(JsonView):
+    """All information about one machine. Lists are ordered newest first."""
+
+    machine: MachineReport
+    facts: tuple[Line, ...] | None
+    """The output of `explain`. Null if a resource that the decision table needs was not read."""
+    commands: tuple[str, ...]
+    """Commands that the user can run now."""
+    transitions: tuple[Transition, ...]
+    boots: tuple[Boot, ...]
+    jobs: tuple[JobReport, ...] | None
+    claims: tuple[ClaimReport, ...] | None

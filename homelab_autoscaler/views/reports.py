@@ -1,0 +1,159 @@
+"""Builds the reports for a single machine, claim or schedule, including the conditions that block it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.polarity import Severity
+from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, SlotCondition, SlotPhase
+from homelab_autoscaler.claim.attempts import is_exhausted
+from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules, effective_schedule
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy
+from homelab_autoscaler.views.history import phase_timeline
+from homelab_autoscaler.views.models import ClaimReport, EnergyReport, MachineReport, Refusal, ScheduleReport
+from homelab_autoscaler.views.slot_summary import summarize_slot
+from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.meta import Condition, KubeObject
+    from homelab_api.polarity import ConditionType
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.views.machine import MachineObjects
+
+DECISION_KINDS: Final = (Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
+"""The kinds that must be read to determine what the operator would do with a slot."""
+_UNCERTAIN_POWER_CONDITIONS: Final = frozenset({SlotCondition.POWER_UNKNOWN, SlotCondition.POWER_MISMATCH})
+
+
+def machine_report(
+    machine: MachineObjects, energy: EnergyUsage, schedule_cache: ScheduleStateCache, settings: Settings
+) -> MachineReport:
+    """Build the report for a slot."""
+    slot, claim, windows = machine.slot, machine.claim, SlotSchedules(schedule_cache)
+    summary, schedule = summarize_slot(machine, windows), effective_schedule(machine.schedules)
+    blockers = blocking_conditions(
+        slot, SlotCondition, [*(claim.status.conditions if claim else ()), *slot.status.conditions]
+    )
+    blocker_types = {entry.condition for entry in blockers}
+    return MachineReport(
+        namespace=slot.namespace,
+        name=slot.name,
+        group=slot.group,
+        phase=summary.phase or None,
+        since=summary.since,
+        power=None if summary.power in {"", wording.KnownPower.UNKNOWN} else summary.power,
+        why=summary.reason,
+        on=_is_on(machine, uncertain=not blocker_types.isdisjoint(_UNCERTAIN_POWER_CONDITIONS)),
+        wanted=(claim is not None and claim.wants_machine) if machine.has_read(NodeClaim) else None,
+        free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, windows, settings),
+        exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
+        claim=claim_report(claim, machine) if claim else None,
+        schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
+        energy=energy_report(energy),
+        band=phase_timeline(slot, machine.at, settings),
+        refusals=blockers,
+    )
+
+
+def _is_on(machine: MachineObjects, *, uncertain: bool) -> bool | None:
+    """Return whether the machine is on, or None if that is unknown."""
+    if wording.kubelet_reports_status(machine.node) or machine.slot.spec.unsupported_reason:
+        return True
+    return (
+        False if machine.has_read(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not uncertain else None
+    )
+
+
+def _is_available(machine: MachineObjects, windows: SlotSchedules, settings: Settings) -> bool | None:
+    """Return whether the slot could be claimed now, or None if a required kind was not read."""
+    if not machine.has_read(*DECISION_KINDS):
+        return None
+    reclaimed, now = machine.reclaim is not None, machine.at
+    slot_state = AvailabilityInput(
+        machine.slot, machine.claims, machine.jobs, machine.node, reclaimed, machine.duplicate_slots
+    )
+    return (
+        machine.group is not None
+        and not any(find_obstacles(slot_state, now, settings))
+        and windows.closed_reason(machine.schedules, now) is None
+        and find_active_freeze(machine.group, now, dry_run=is_pool_in_dry_run(machine.group)) is None
+    )
+
+
+def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
+    """Build the report for one of the machine's claims."""
+    return ClaimReport(
+        name=claim.name,
+        phase=claim.phase,
+        call=claim.spec.call,
+        reason=claim.status.reason,
+        withdrawn=claim.deleting,
+        requested_at=claim.spec.requested_at,
+        deadline_at=claim.spec.deadline_at if claim.in_boot_window else None,
+        expires_at=claim.spec.expires_at,
+        energy=claim_figures(claim, machine.slot, machine.group, machine.at),
+    )
+
+
+def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime) -> ScheduleReport:
+    """Build the report for a ScheduledMachine. The window is computed for `now`, the rest comes from its status."""
+    return ScheduleReport(
+        namespace=schedule.namespace,
+        name=schedule.name,
+        slot=schedule.spec.slot_ref.name if schedule.spec.slot_ref else None,
+        phase=schedule.status.phase,
+        message=schedule.status.message,
+        open=schedule_cache.get(schedule, now).is_open,
+        changes_at=SlotSchedules(schedule_cache).next_change_at([schedule], now),
+    )
+
+
+def machine_energy(machine: MachineObjects) -> EnergyUsage:
+    """Return the machine's energy use.
+
+    All figures are unknown if Groups were not read. The Group holds the time zone and the periods without accounting.
+    """
+    if not machine.has_read(Group):
+        return EnergyUsage(dict.fromkeys(EnergyPeriod, Figures()))
+    return slot_energy(machine.slot, machine.group, machine.at)
+
+
+def energy_report(energy: EnergyUsage) -> EnergyReport:
+    """Convert energy use to its report. `energy` must contain all three periods."""
+    today, week, month = (
+        energy.periods[period] for period in (EnergyPeriod.TODAY, EnergyPeriod.WEEK, EnergyPeriod.MONTH)
+    )
+    return EnergyReport(energy.watts_now, energy.kwh_total, energy.time_zone, today, week, month)
+
+
+_BLOCKING_INFO_CONDITIONS: Final = frozenset({GroupCondition.FROZEN, SlotCondition.DRAIN_BLOCKED})
+"""Informational conditions that are reported along with all problems. The others occur in every boot."""
+
+
+def blocking_conditions(
+    obj: KubeObject, types: type[ConditionType], conditions: Iterable[Condition]
+) -> tuple[Refusal, ...]:
+    """Return an entry for each condition that reports a problem, a freeze or a blocked drain.
+
+    There is at most one entry per condition type, because a slot and its claim often report the same condition.
+    """
+    by_type = {
+        entry.type: entry
+        for entry in types.abnormal(conditions)
+        if types.severity(entry) is Severity.PROBLEM or entry.type in _BLOCKING_INFO_CONDITIONS
+    }
+    return tuple(
+        Refusal(
+            obj.resource.kind, obj.namespace, obj.name, name, entry.message or entry.reason, entry.last_transition_time
+        )
+        for name, entry in by_type.items()
+    )

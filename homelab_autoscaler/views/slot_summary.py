@@ -1,0 +1,181 @@
+"""Summarizes a slot in one row: its phase, power state and claim, and the reason for the phase."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, SlotCondition, SlotPhase
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.phase import unusable_reason
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+_BLOCKING_CONDITIONS = (
+    SlotCondition.UNKNOWN_GROUP,
+    SlotCondition.INVALID_SLOT,
+    SlotCondition.NEEDS_HUMAN,
+    SlotCondition.POWER_UNKNOWN,
+    SlotCondition.POWER_FLAPPING,
+    SlotCondition.EXHAUSTED,
+    SlotCondition.PROTECTED,
+    SlotCondition.WRONG_MACHINE,
+    SlotCondition.LOCKED,
+    SlotCondition.WAITING,
+)
+"""Conditions that explain why a slot makes no progress, most important first."""
+
+
+@dataclass(frozen=True, slots=True)
+class SlotSummary:
+    """One row of the `status` table.
+
+    Attributes:
+        power: The observed power state as text, or "" if the slot has not been reconciled.
+        claim: The name of the active claim that owns the slot, or "".
+        claim_deleting: Whether that claim is being deleted.
+        since: When the phase last changed, or None if no phase was ever reported.
+        reason: Why the slot is in this phase, or what it is waiting for.
+    """
+
+    slot: str
+    group: str
+    phase: str
+    power: str
+    claim: str
+    claim_deleting: bool
+    since: datetime | None
+    reason: str
+
+
+def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
+    """Return one row per slot, sorted by namespace, pool and name."""
+    windows = SlotSchedules(ScheduleStateCache())
+    return [summarize_slot(machine, windows) for machine in group_by_slot(snapshot)]
+
+
+def summarize_slot(machine: MachineObjects, windows: SlotSchedules) -> SlotSummary:
+    """Return the row for one slot."""
+    slot, claim = machine.slot, machine.claim
+    return SlotSummary(
+        slot=slot.name,
+        group=slot.group,
+        phase=slot.status.phase or "",
+        power=_describe_power(machine),
+        claim=claim.name if claim else "",
+        claim_deleting=claim is not None and claim.deleting,
+        since=slot.status.last_transition_time,
+        reason=_blocking_reason(slot, claim) or _phase_reason(machine, windows),
+    )
+
+
+def _describe_power(machine: MachineObjects) -> str:
+    if machine.slot.status.phase is None:
+        return ""
+    if not machine.has_read(CoreNode):
+        return wording.KnownPower.UNKNOWN
+    unclaimed = machine.claim is None if machine.has_read(NodeClaim) else not machine.slot.status.claim
+    return wording.power_from_node(machine.node, powered_off=unclaimed and wording.last_claim_powered_off(machine.slot))
+
+
+def _phase_reason(machine: MachineObjects, windows: SlotSchedules) -> str:  # noqa: PLR0911 - one return per phase
+    match machine.slot.status.phase:
+        case None:
+            return "not looked at yet: does a manager run?"
+        case SlotPhase.OFF:
+            return _off_reason(machine, windows)
+        case SlotPhase.PENDING:
+            return _describe_request(machine)
+        case SlotPhase.BOOTING:
+            return _describe_unfinished_job(machine) or _booting_reason(machine)
+        case SlotPhase.READY:
+            return (
+                _describe_request(machine)
+                if machine.pod_count is None
+                else f"{_describe_request(machine)}, {_format_pod_count(machine.pod_count)}"
+            )
+        case SlotPhase.DRAINING:
+            return _describe_unfinished_job(machine) or _draining_reason(machine)
+        case SlotPhase.RECLAIMED:
+            return "in its owner's hands"
+
+
+def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
+    conditions = SlotCondition.abnormal([*slot.status.conditions, *(claim.status.conditions if claim else ())])
+    for condition_type in _BLOCKING_CONDITIONS:
+        condition = next((entry for entry in conditions if entry.type == condition_type), None)
+        if condition is not None:
+            return f"{condition_type}: {condition.message or condition.reason}"
+    return ""
+
+
+def _off_reason(machine: MachineObjects, windows: SlotSchedules) -> str:
+    slot = machine.slot
+    if slot.spec.paused:
+        return "paused: no claims are offered"
+    closure = windows.closed_reason(machine.schedules, machine.at)
+    if closure is not None:
+        return f"not offered: {closure.message}"
+    lock = read_lock(slot)
+    if lock is not None:
+        return f"offered last: locked for {lock.describe()}"
+    last_claim = slot.status.last_claim
+    if last_claim is None:
+        # The slot's status records a finished claim only after a short delay.
+        return "never used" if all(claim.wants_machine for claim in machine.claims) else "its claim is over"
+    return f"last claim {last_claim.phase}{f' ({last_claim.reason})' if last_claim.reason else ''}"
+
+
+def _describe_unfinished_job(machine: MachineObjects) -> str:
+    job = next((job for job in machine.jobs if not job.finished), None)
+    if job is None:
+        return ""
+    return f"{job_type(job)} Job {'waits for its release' if job.suspended else 'runs'}"
+
+
+def _booting_reason(machine: MachineObjects) -> str:
+    if not machine.has_read(CoreNode, Group):
+        return "whether its node is usable was not read"
+    taints = machine.group.spec.node_readiness_taints if machine.group else ()
+    return unusable_reason(machine.node, taints) or "the node is usable; the claim is about to be ready"
+
+
+def _draining_reason(machine: MachineObjects) -> str:
+    if machine.pod_count is None:
+        return "nobody wants it; it is being emptied and switched off"
+    if machine.pod_count:
+        return f"nobody wants it; {_format_pod_count(machine.pod_count)} to leave"
+    return "nobody wants it; waits until the machine is surely off"
+
+
+def _describe_request(machine: MachineObjects) -> str:
+    return (
+        f"asked for by {_describe_requester(machine.claim)}"
+        if machine.has_read(NodeClaim)
+        else "who asked for it was not read"
+    )
+
+
+def _describe_requester(claim: NodeClaim | None) -> str:
+    if claim is None:
+        return "nobody any more"
+    expires_at = claim.spec.expires_at
+    return {
+        Call.INCREASE_SIZE: "the autoscaler",
+        Call.MANUAL: f"hand until {expires_at:%a %d %b %H:%M} UTC" if expires_at else "hand",
+        Call.SCHEDULE: "a schedule",
+        Call.ADOPT: "adoption (it was on)",
+    }[claim.spec.call]
+
+
+def _format_pod_count(count: int) -> str:
+    return f"{count} pod{'' if count == 1 else 's'}"

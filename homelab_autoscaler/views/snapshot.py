@@ -1,0 +1,138 @@
+"""Reads the objects that views are built from, either from the API server or from informer caches."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, TypeVar
+
+from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import KindNotServedError
+from homelab_autoscaler.slot.freeze import FreezeCause
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Cache, Client, Clock
+
+T = TypeVar("T", bound=KubeObject)
+SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
+    Node,
+    Group,
+    NodeClaim,
+    NodeReclaim,
+    ScheduledMachine,
+    CoreNode,
+    Job,
+    Pod,
+)
+"""The kinds that a snapshot contains."""
+_MIN_TIME = datetime.min.replace(tzinfo=UTC)
+
+
+@dataclass(frozen=True, slots=True)
+class PoolSnapshot:
+    """The objects of one or more pools at about the same time.
+
+    Each kind is listed separately, so the lists may be slightly inconsistent with each other.
+
+    Attributes:
+        pods: Pods of all namespaces, because any of them may run on a machine.
+        at: When the snapshot was taken, by the API server's clock.
+        unread: The kinds that were not read. For these, an empty tuple means unknown.
+    """
+
+    groups: tuple[Group, ...] = ()
+    slots: tuple[Node, ...] = ()
+    claims: tuple[NodeClaim, ...] = ()
+    nodes: tuple[CoreNode, ...] = ()
+    jobs: tuple[Job, ...] = ()
+    pods: tuple[Pod, ...] = ()
+    schedules: tuple[ScheduledMachine, ...] = ()
+    reclaims: tuple[NodeReclaim, ...] = ()
+    at: datetime = _MIN_TIME
+    unread: frozenset[type[KubeObject]] = frozenset()
+
+
+def read_pool_snapshot(client: Client, namespace: str | None, clock: Clock | None = None) -> PoolSnapshot:
+    """Read all kinds except NodeReclaim directly from the API server.
+
+    Args:
+        client: The API client.
+        namespace: The pools' namespace, or None for all namespaces.
+        clock: A clock that follows the API server's time. Defaults to this computer's clock.
+
+    Raises:
+        ApiError: A request failed.
+    """
+    return PoolSnapshot(
+        groups=tuple(client.list(Group, namespace).items),
+        slots=tuple(client.list(Node, namespace).items),
+        claims=tuple(client.list(NodeClaim, namespace).items),
+        nodes=tuple(client.list(CoreNode).items),
+        jobs=tuple(client.list(Job, namespace).items),
+        pods=tuple(client.list(Pod).items),
+        schedules=list_if_served(client, ScheduledMachine, namespace),
+        at=clock.now() if clock is not None else datetime.now(UTC),
+        unread=frozenset({NodeReclaim}),
+    )
+
+
+def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapshot:
+    """Read what remains of a pool during an uninstall. A kind whose CRD is gone counts as empty.
+
+    Pods, ScheduledMachines and NodeReclaims are not read.
+
+    Raises:
+        ApiError: A request failed.
+    """
+    return PoolSnapshot(
+        groups=list_if_served(client, Group, namespace),
+        slots=list_if_served(client, Node, namespace),
+        claims=list_if_served(client, NodeClaim, namespace),
+        nodes=tuple(client.list(CoreNode).items),
+        jobs=list_if_served(client, Job, namespace),
+        unread=frozenset({Pod, ScheduledMachine, NodeReclaim}),
+    )
+
+
+def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
+    """Build a snapshot from informer caches. Kinds that are not watched or not yet synced are marked unread."""
+    synced = {informer.kind for informer in cache.informers() if informer.has_synced()}
+
+    def list_cached(kind: type[T]) -> tuple[T, ...]:
+        return tuple(cache.lister(kind).list()) if kind in synced else ()
+
+    return PoolSnapshot(
+        groups=list_cached(Group),
+        slots=list_cached(Node),
+        claims=list_cached(NodeClaim),
+        nodes=list_cached(CoreNode),
+        jobs=list_cached(Job),
+        pods=list_cached(Pod),
+        schedules=list_cached(ScheduledMachine),
+        reclaims=list_cached(NodeReclaim),
+        at=now,
+        unread=frozenset(SNAPSHOT_KINDS) - synced,
+    )
+
+
+def list_if_served(client: Client, kind: type[T], namespace: str | None) -> tuple[T, ...]:
+    """List the objects of a kind, or return an empty tuple if the API server does not serve that kind."""
+    try:
+        return tuple(client.list(kind, namespace).items)
+    except KindNotServedError:
+        return ()
+
+
+def is_pool_in_dry_run(group: Group | None) -> bool:
+    """Return whether the pool's status reports that the operator runs in dry-run mode."""
+    conditions = group.status.conditions if group is not None else ()
+    frozen = next((entry for entry in conditions if entry.type == GroupCondition.FROZEN), None)
+    return frozen is not None and frozen.status == "True" and frozen.reason == FreezeCause.DRY_RUN
+
+
+def is_unreconciled(slot: Node) -> bool:
+    """Return whether the operator has never written to the slot. This is briefly true for every new slot."""
+    return not (slot.metadata.finalizers or slot.status.observed_generation or slot.status.conditions)

@@ -1,0 +1,165 @@
+"""Access control for the web UI.
+
+On loopback only the Host header is checked. On any other address the API server reviews each client's bearer token.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import re
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import structlog
+from aiohttp import web
+
+from homelab_autoscaler.runtime import ApiError, ForbiddenError
+from homelab_autoscaler.runtime.client.reviews import SubjectAccessReview, TokenReview
+from homelab_autoscaler.runtime.recorder.correlator import LruTable
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.runtime import Client, Clock
+
+_log = structlog.get_logger("homelab_autoscaler.web")
+
+DASHBOARD: Final = "/dashboard"
+_API: Final = "/api/v1/"
+_SUMMARY: Final = "/api/v1/summary"
+REVIEW_CACHE_SECONDS: Final = 10.0
+"""Seconds for which the result of a review is cached, including a denial."""
+_REVIEW_CACHE_SIZE: Final = 512
+_REVIEW_LOCK_TIMEOUT: Final = 5.0
+"""Seconds that a request waits for other reviews to finish."""
+_LOOPBACK_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1|\[::1\])(:[0-9]{1,5})?", re.IGNORECASE)
+_BEARER: Final = re.compile(r"bearer +([!-+\--~]+) *", re.IGNORECASE)
+
+Rejection = Callable[[], web.HTTPException]
+"""Creates the error response. An aiohttp response can be sent only once, so the cache holds this factory."""
+AccessCheck = Callable[[web.Request], Awaitable[Rejection | None]]
+ACCESS_CHECK: Final[web.AppKey[AccessCheck]] = web.AppKey("access_check")
+
+_UNAUTHENTICATED: Final = partial(
+    web.HTTPUnauthorized,
+    text="send a token that the cluster knows, as `Authorization: Bearer TOKEN`\n",
+    headers={"WWW-Authenticate": "Bearer"},
+)
+_REVIEW_FAILED: Final = partial(
+    web.HTTPServiceUnavailable,
+    text="the API server could not be asked who you are\n",
+    headers={"Retry-After": f"{REVIEW_CACHE_SECONDS:g}"},
+)
+
+
+class UnsafeAddressError(ValueError):
+    """The web UI cannot be served safely at this address. The message gives the fix."""
+
+
+async def is_authorized(request: web.Request) -> bool:
+    """Return whether the request still passes its server's access check. Streams call this before each write."""
+    return await request.app[ACCESS_CHECK](request) is None
+
+
+async def check_host(request: web.Request) -> Rejection | None:
+    """Reject the request with 421 unless its Host header is a loopback name. This prevents DNS rebinding."""
+    if _LOOPBACK_HOST.fullmatch(",".join(request.headers.getall("Host", ()))):
+        return None
+    return partial(web.HTTPMisdirectedRequest, text="this page answers to localhost, 127.0.0.1 and [::1] alone\n")
+
+
+class TokenAccess:
+    """Authenticates with a TokenReview and authorizes `get` on the path with a SubjectAccessReview.
+
+    Only one review runs at a time, so that requests with invalid tokens cannot starve the controllers. The cache holds
+    hashes of tokens, never the tokens.
+    """
+
+    def __init__(self, client: Client, clock: Clock) -> None:
+        self._client = client
+        self._clock = clock
+        self._review_lock = asyncio.Lock()
+        self._cache: LruTable[tuple[float, Rejection | None]] = LruTable(_REVIEW_CACHE_SIZE)
+
+    def check_permissions(self) -> None:
+        """Check that the operator may create both kinds of review.
+
+        Raises:
+            UnsafeAddressError: The operator lacks the RBAC permissions.
+            ApiError: The API server did not respond.
+        """
+        try:
+            self._authenticate("nobody")
+            self._may_get({"username": "system:anonymous"}, DASHBOARD)
+        except ForbiddenError as error:
+            raise UnsafeAddressError(
+                "beyond loopback every reader's token is checked, and the manager may not do that: add the component "
+                f"config/components/page, or listen on localhost ({error})"
+            ) from error
+
+    async def check(self, request: web.Request) -> Rejection | None:
+        """Return None to allow the request. Reject it with 401 or 403, or with 503 if the review fails."""
+        bearer = _BEARER.fullmatch(",".join(request.headers.getall("Authorization", ())))
+        if bearer is None:
+            return _UNAUTHENTICATED
+        paths = _required_paths(request.path)
+        key = hashlib.sha256(repr((bearer[1], paths)).encode()).digest()
+        if entry := self._cached(key):
+            return entry[1]
+        try:
+            async with asyncio.timeout(_REVIEW_LOCK_TIMEOUT):
+                await self._review_lock.acquire()
+        except TimeoutError:
+            return _REVIEW_FAILED
+        # The review keeps the lock even if the client disconnects. Otherwise a client could start many at once.
+        review = asyncio.create_task(self._review_and_cache(key, bearer[1], paths))
+        review.add_done_callback(lambda _: self._review_lock.release())
+        return await asyncio.shield(review)
+
+    async def _review_and_cache(self, key: bytes, token: str, paths: tuple[str, ...]) -> Rejection | None:
+        entry = self._cached(key)
+        if entry is None:
+            entry = self._clock.monotonic() + REVIEW_CACHE_SECONDS, await asyncio.to_thread(self._review, token, paths)
+            self._cache.put(key, entry)
+        return entry[1]
+
+    def _cached(self, key: bytes) -> tuple[float, Rejection | None] | None:
+        entry = self._cache.get(key)
+        return entry if entry and self._clock.monotonic() < entry[0] else None
+
+    def _review(self, token: str, paths: tuple[str, ...]) -> Rejection | None:
+        try:
+            user = self._authenticate(token)
+            if user is None:
+                return _UNAUTHENTICATED
+            for path in paths:
+                if not self._may_get(user, path):
+                    text = f'"{user.get("username")}" may not get the nonResourceURL {path[:200]}'
+                    return partial(
+                        web.HTTPForbidden, text=f"{text}: bind the ClusterRole homelab-autoscaler-page-reader\n"
+                    )
+        except ApiError as error:
+            # The error message is not logged, because it could contain the token.
+            _log.warning("failed to review a web UI client's token", error=type(error).__name__)
+            return _REVIEW_FAILED
+        return None
+
+    def _authenticate(self, token: str) -> JsonObject | None:
+        status = self._client.create_json(TokenReview, {"spec": {"token": token}}, None).status
+        return status.user if status.authenticated else None
+
+    def _may_get(self, user: JsonObject, path: str) -> bool:
+        spec: JsonObject = {
+            "user": user.get("username", ""),
+            **{part: user[part] for part in ("uid", "groups", "extra") if part in user},
+            "nonResourceAttributes": {"verb": "get", "path": path},
+        }
+        return self._client.create_json(SubjectAccessReview, {"spec": spec}, None).status.allowed
+
+
+def _required_paths(path: str) -> tuple[str, ...]:
+    # Every authenticated user may get `/api/*` (system:discovery), so responses with names need `/dashboard` too.
+    if path.rstrip("/") == _SUMMARY:
+        return (_SUMMARY,)
+    return (DASHBOARD, path) if path.startswith(_API) else (DASHBOARD,)

@@ -1,0 +1,138 @@
+"""The HTTP server of the web UI, with access control, security headers, ETags and TLS."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from aiohttp import web
+
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.runtime.http import parse_address
+from homelab_autoscaler.runtime.http.server import HttpServer, compress
+from homelab_autoscaler.runtime.webhook import ManagedCertificates, ManagedCertificatesOptions
+from homelab_autoscaler.web.access import ACCESS_CHECK, TokenAccess, UnsafeAddressError, check_host
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from aiohttp.typedefs import Handler
+
+    from homelab_autoscaler.runtime import Manager
+
+SECURITY_HEADERS: Final = {
+    "Content-Security-Policy": (
+        "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; "
+        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    ),
+    "Referrer-Policy": "no-referrer",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Cache-Control": "no-store",
+}
+MAX_CONNECTIONS: Final = 128
+"""Enough for all event streams and three times as many page loads."""
+_LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
+
+
+@dataclass(frozen=True, slots=True)
+class RemoteAccess:
+    """The TLS certificate and token check that are required on an address other than loopback."""
+
+    certificates: ManagedCertificates
+    access: TokenAccess
+
+
+class WebServer(HttpServer):
+    """Serves the web UI. It also runs without a manager. The port is bound on construction.
+
+    Args:
+        address: `host:port`. Use `localhost:PORT` for both loopback addresses.
+        routes: Handle the requests that pass the access check.
+        protection: None on loopback, where only the Host header is checked.
+
+    Raises:
+        UnsafeAddressError: The address is not a loopback address and `protection` is None.
+        ValueError: The address is invalid.
+        OSError: The address is in use.
+    """
+
+    name = "page"
+
+    def __init__(self, address: str, routes: Sequence[web.RouteDef], protection: RemoteAccess | None = None) -> None:
+        if protection is None and not _is_loopback(address):
+            raise UnsafeAddressError(f'at "{address}" others could read the page unasked: write localhost:PORT')
+        app = web.Application(middlewares=[_authorize, compress, _etag])
+        app[ACCESS_CHECK] = protection.access.check if protection else check_host
+        app.on_response_prepare.append(_set_security_headers)
+        app.add_routes(routes)
+        self._protection = protection
+        tls = protection.certificates.context if protection else None
+        super().__init__(self.name, address, app, tls=tls, max_connections=MAX_CONNECTIONS)
+
+    def expiry(self) -> dict[str, datetime]:
+        """Return the expiry time of each certificate in use, by role. The result is empty on loopback."""
+        return self._protection.certificates.expiry() if self._protection else {}
+
+
+def serve_web_ui(
+    manager: Manager, address: str, routes: Sequence[web.RouteDef], namespace: str, hosts: Sequence[str] = ()
+) -> WebServer:
+    """Add the web UI to a manager. Every replica serves it once its caches have synced.
+
+    On an address other than loopback, the server uses TLS and requires a bearer token.
+
+    Args:
+        manager: A manager that has not started yet.
+        address: `host:port` to listen on.
+        routes: The routes to serve.
+        namespace: The operator's namespace, which has the Service and Secret `homelab-autoscaler-page`.
+        hosts: Additional DNS names or IP addresses for the certificate.
+
+    Raises:
+        UnsafeAddressError: The address is not a loopback address and the operator may not review tokens.
+        ApiError: The API server did not respond, or denied access to the certificate's Secret.
+    """
+    protection = None
+    if not _is_loopback(address):
+        access = TokenAccess(manager.client, manager.clock)
+        access.check_permissions()
+        service = f"{WEB_UI_SERVICE}.{namespace}"
+        names = (f"{service}.svc", f"{service}.svc.cluster.local", service, WEB_UI_SERVICE, *_LOOPBACK, *hosts)
+        options = ManagedCertificatesOptions(namespace=namespace, secret=WEB_UI_SERVICE, names=names)
+        certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
+        certificates.ensure()
+        manager.add(certificates, needs_leader=False)
+        protection = RemoteAccess(certificates, access)
+    server = WebServer(address, routes, protection)
+    manager.add(server, needs_leader=False)
+    return server
+
+
+def _is_loopback(address: str) -> bool:
+    return parse_address(address)[0] in _LOOPBACK
+
+
+async def _set_security_headers(_: web.Request, response: web.StreamResponse) -> None:
+    response.headers.update(SECURITY_HEADERS)
+
+
+@web.middleware
+async def _authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
+    if rejection := await request.app[ACCESS_CHECK](request):
+        raise rejection()
+    return await handler(request)
+
+
+@web.middleware
+async def _etag(request: web.Request, handler: Handler) -> web.StreamResponse:
+    response = await handler(request)
+    if isinstance(response, web.Response) and response.status == HTTPStatus.OK and isinstance(response.body, bytes):
+        tag = hashlib.sha256(response.body).hexdigest()[:24]
+        if any(known.value in {tag, "*"} for known in request.if_none_match or ()):
+            response = web.Response(status=HTTPStatus.NOT_MODIFIED, headers={"Vary": "Accept-Encoding"})
+        response.headers["ETag"] = f'W/"{tag}"'  # Weak, because it is the same with and without gzip.
+    return response

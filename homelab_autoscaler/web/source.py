@@ -1,0 +1,104 @@
+"""The data source of the web UI: the caches of the operator, or those of the `dashboard` command."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from datetime import datetime
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime import Cache, Client, Clock
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.web.events import RecentEvent
+
+
+class EventHistory(Protocol):
+    """Provides recent events, newest first."""
+
+    @property
+    def since(self) -> datetime | None:
+        """The start of the period that is covered, or None if all events that the API server retains are covered."""
+
+    def latest(self) -> list[RecentEvent]:
+        """Return the events of all objects."""
+
+    def of_slot(self, namespace: str, name: str) -> list[RecentEvent]:
+        """Return the events of one slot and of the objects that belong to it."""
+
+
+@dataclass(frozen=True, slots=True)
+class DataStatus:
+    """How complete and how current the data is.
+
+    Attributes:
+        leading: Whether this replica is the leader. None in the `dashboard` command.
+        left_out: Resources that could not be listed.
+        stale: Resources whose last list or watch failed, so that their data may be out of date.
+    """
+
+    leading: bool | None
+    left_out: tuple[str, ...]
+    stale: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class DataSource:
+    """Everything that the web UI reads.
+
+    Attributes:
+        client: For the few objects that are not cached.
+        events: None if events could not be listed.
+        is_leader: Returns whether this replica is the leader, or None in the `dashboard` command.
+        left_out: Resources that could not be listed.
+    """
+
+    cache: Cache
+    client: Client
+    clock: Clock
+    settings: Settings
+    events: EventHistory | None
+    is_leader: Callable[[], bool | None] = lambda: None
+    left_out: tuple[str, ...] = ()
+    _failed_at: dict[type[KubeObject], float] = field(default_factory=dict, init=False)
+    _listeners: list[Callable[[], None]] = field(default_factory=list, init=False)
+
+    def __post_init__(self) -> None:
+        self.cache.on_failure(self._on_watch_failure)
+
+    def data_status(self) -> DataStatus:
+        """Return how complete and how current the data is."""
+        now, failed = self.clock.monotonic(), self._failed_at
+        stale = (
+            informer.kind
+            for informer in self.cache.informers()
+            if informer.kind in failed and now - failed[informer.kind] < informer.silence
+        )
+        return DataStatus(self.is_leader(), self.left_out, tuple(kind.resource.group_resource for kind in stale))
+
+    def notify_listeners(self) -> None:
+        """Notify the listeners of a change that no informer reports."""
+        for listener in tuple(self._listeners):
+            listener()
+
+    @contextlib.contextmanager
+    def subscribe(self, listener: Callable[[], None]) -> Iterator[None]:
+        """Call `listener` on each change while the context is open.
+
+        The listener runs in the thread that made the change and must not block.
+        """
+        with contextlib.ExitStack() as stack:
+            self._listeners.append(listener)
+            stack.callback(self._listeners.remove, listener)
+            for informer in self.cache.informers():
+                with contextlib.suppress(RuntimeError):  # The informer has stopped because the process is exiting.
+                    registration = informer.add_handler(lambda _: listener(), name="page", direct=True)
+                    stack.callback(informer.remove_handler, registration)
+            yield
+
+    def _on_watch_failure(self, kind: type[KubeObject], _: Exception) -> None:
+        self._failed_at[kind] = self.clock.monotonic()
+        self.notify_listeners()

@@ -1,0 +1,117 @@
+"""Server-sent events. Each event is encoded once and sent to all connected clients."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import threading
+from collections import deque
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from aiohttp import web
+
+from homelab_autoscaler.web.access import is_authorized
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+MAX_STREAMS: Final = 32
+RETRY_AFTER: Final = 15
+"""Seconds after which a rejected client may try again."""
+QUEUE_EVENTS: Final = 64
+QUEUE_BYTES: Final = 1 << 20
+"""A client has fallen behind when its queue reaches this size or `QUEUE_EVENTS` events."""
+_KEEPALIVE: Final = b":\n\n"
+_KEEPALIVE_INTERVAL: Final = 25.0
+"""Seconds. Proxies often close a connection that is idle for 30 or 60 seconds."""
+
+
+def event(name: str, data: str) -> bytes:
+    """Encode one event. A line break in `data` cannot end the event or start another."""
+    lines = "".join(f"data: {line}\n" for line in re.split(r"\r\n|\r|\n", data))
+    return f"event: {name}\n{lines}\n".encode()
+
+
+RELOAD: Final = event("reload", "load anew")
+"""The last event for a client that has fallen behind."""
+
+
+class EventStreams:
+    """The open event streams of one server.
+
+    Args:
+        on_change: Called after a client has connected or disconnected, if that changed `listening`.
+    """
+
+    def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
+        self._on_change = on_change
+        self._lock = threading.Lock()
+        self._queues: dict[EventQueue, asyncio.AbstractEventLoop] = {}
+
+    @property
+    def listening(self) -> bool:
+        """Whether any client is connected."""
+        return bool(self._queues)
+
+    async def serve(self, request: web.Request, first: Callable[[], bytes] = lambda: _KEEPALIVE) -> web.StreamResponse:
+        """Send `first()` and then every published event, until the client disconnects or loses its permission."""
+        if len(self._queues) >= MAX_STREAMS:
+            raise web.HTTPServiceUnavailable(
+                text=f"{MAX_STREAMS} streams are open already\n", headers={"Retry-After": str(RETRY_AFTER)}
+            )
+        response = web.StreamResponse(headers={"Content-Type": "text/event-stream", "X-Accel-Buffering": "no"})
+        queue = EventQueue()
+        with self._lock:
+            self._queues[queue] = asyncio.get_running_loop()
+        try:
+            if len(self._queues) == 1:
+                self._on_change()
+            chunk: bytes | None = first()  # Called after subscribing, so that no change is missed.
+            with suppress(ConnectionError):
+                await response.prepare(request)
+                while chunk is not None and await is_authorized(request):
+                    await response.write(chunk)
+                    chunk = await queue.get()
+        finally:
+            with self._lock:
+                del self._queues[queue]
+            if not self._queues:
+                self._on_change()
+        return response
+
+    def publish(self, events: bytes) -> None:
+        """Queue encoded events for every client. Any thread may call this, and it does not wait for clients."""
+        with self._lock:
+            for queue, loop in self._queues.items():
+                loop.call_soon_threadsafe(queue.put, events)
+
+
+class EventQueue:
+    """The unsent events of one client. On overflow they are replaced by `RELOAD`, and the stream ends."""
+
+    def __init__(self) -> None:
+        self._events: deque[bytes] = deque()
+        self._overflowed = False
+        self._added = asyncio.Event()
+
+    def put(self, events: bytes) -> None:
+        """Add encoded events. Call this only on the event loop."""
+        if self._overflowed:
+            return
+        if len(self._events) >= QUEUE_EVENTS or sum(map(len, self._events)) >= QUEUE_BYTES:
+            self._events, self._overflowed = deque([RELOAD]), True
+        else:
+            self._events.append(events)
+        self._added.set()
+
+    async def get(self) -> bytes | None:
+        """Return the next events, a keepalive comment after an idle period, or None at the end of the stream."""
+        if not self._events:
+            if self._overflowed:
+                return None
+            self._added.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_KEEPALIVE_INTERVAL):
+                    await self._added.wait()
+        return self._events.popleft() if self._events else _KEEPALIVE

@@ -1,0 +1,83 @@
+"""Validates ScheduledMachines with the same rules that the controller uses."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec
+from homelab_autoscaler.schedule.slot_schedule import effective_schedule
+from homelab_autoscaler.webhook.rejection import reject
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.schedule.parser import FieldError
+
+
+class ScheduledMachineValidator:
+    """Checks the spec of a ScheduledMachine.
+
+    An update is only rejected for errors that it introduces. A stored invalid object can therefore always be disabled,
+    finalized and deleted.
+
+    Args:
+        get_slot: Returns a slot by namespace and name, or None.
+        schedules_of_slot: Returns the ScheduledMachines of a slot, given its namespace and name.
+        manager_user: The manager's user name. Its requests are always allowed.
+    """
+
+    def __init__(
+        self,
+        get_slot: Callable[[str, str], Node | None],
+        schedules_of_slot: Callable[[str, str], Iterable[ScheduledMachine]],
+        manager_user: str,
+    ) -> None:
+        self._get_slot = get_slot
+        self._schedules_of_slot = schedules_of_slot
+        self._manager_user = manager_user
+
+    def __call__(self, request: AdmissionRequest) -> Decision:
+        """Validate an admission request."""
+        if request.operation not in {"CREATE", "UPDATE"} or request.subresource or request.user == self._manager_user:
+            return allow()
+        machine = request.decode(ScheduledMachine)
+        if machine.deleting:
+            return allow()
+        old = request.decode_old(ScheduledMachine) if request.operation == "UPDATE" else None
+        old_errors = validate_spec(old.spec, old.name) if old else ()
+        causes = [
+            FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
+            for error in _new_errors(validate_spec(machine.spec, machine.name), old_errors)
+        ]
+        all_warnings = [*spec_warnings(machine.spec), *self._slot_warnings(machine)]
+        return reject(causes, all_warnings) if causes else allow(*all_warnings)
+
+    def _slot_warnings(self, machine: ScheduledMachine) -> Iterable[str]:
+        if machine.spec.slot_ref is None:
+            return
+        name = machine.spec.slot_ref.name
+        if self._get_slot(machine.namespace, name) is None:
+            yield f'spec.slotRef.name: slot "{name}" is not in namespace "{machine.namespace}" yet: it is waited for'
+        others = [other for other in self._schedules_of_slot(machine.namespace, name) if other.name != machine.name]
+        effective = effective_schedule(others)
+        if effective is not None:
+            yield (f'spec.slotRef.name: slot "{name}" follows "{effective.name}" already: the older one has it')
+
+
+def _new_errors(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> Iterable[FieldError]:
+    """Yield the errors that the old object did not have. An error that only moved within a list is not new."""
+    unmatched = Counter(map(_error_key, old_errors))
+    for error in errors:
+        if unmatched[_error_key(error)]:
+            unmatched[_error_key(error)] -= 1
+        else:
+            yield error
+
+
+def _error_key(error: FieldError) -> tuple[str, str, str]:
+    return re.sub(r"\[\d+\]", "[]", error.field), error.value, error.problem

@@ -1,0 +1,4 @@
+"""Validating admission with ValidatingAdmissionPolicies and webhooks. Start reading at `chain.py`.
+
+Mutating admission is not implemented.
+"""

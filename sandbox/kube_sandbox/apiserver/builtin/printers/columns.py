@@ -1,0 +1,379 @@
+"""Table columns of the built-in kinds. kubectl shows columns of priority 1 only with `-o wide`."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from kube_sandbox.apiserver.builtin.printers import event_columns, network_columns, storage_columns
+from kube_sandbox.apiserver.builtin.printers.cells import (
+    AGE,
+    NONE,
+    UNSET,
+    Cell,
+    boolean_column,
+    containers_cell,
+    count_cell,
+    field_cell,
+    integer_column,
+    labels_cell,
+    selector_cell,
+    string_column,
+    value_at,
+)
+from kube_sandbox.apiserver.presentation.durations import format_age, format_duration
+from kube_sandbox.apiserver.registry.resources import Column
+
+if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
+
+
+def _node_status(body: JsonObject, _now: datetime) -> str:
+    ready = next(
+        (item for item in (body.get("status") or {}).get("conditions") or [] if item.get("type") == "Ready"), None
+    )
+    display_status = {"True": "Ready"}.get(ready.get("status", ""), "NotReady") if ready else "Unknown"
+    return display_status + (",SchedulingDisabled" if (body.get("spec") or {}).get("unschedulable") else "")
+
+
+def _node_roles(body: JsonObject, _now: datetime) -> str:
+    prefix = "node-role.kubernetes.io/"
+    labels = body["metadata"].get("labels") or {}
+    roles = {key.removeprefix(prefix) for key in labels if key.startswith(prefix) and key != prefix}
+    if labels.get("kubernetes.io/role"):
+        roles.add(labels["kubernetes.io/role"])
+    return ",".join(sorted(roles)) or NONE
+
+
+def _node_address(kind: str) -> Cell:
+    def cell(body: JsonObject, _now: datetime) -> str:
+        for item in (body.get("status") or {}).get("addresses") or []:
+            if item.get("type") == kind:
+                return str(item.get("address", ""))
+        return NONE
+
+    return cell
+
+
+def _node_info(key: str) -> Cell:
+    return field_cell(f"status.nodeInfo.{key}", "<unknown>")
+
+
+def pod_status(body: JsonObject) -> str:
+    """Return the STATUS of a Pod as kubectl prints it, for example "Init:Error" or "Terminating"."""
+    status: JsonObject = body.get("status") or {}
+    display_status: str = status.get("reason") or status.get("phase", "")
+    for entry in status.get("initContainerStatuses") or []:
+        state = entry.get("state") or {}
+        terminated = state.get("terminated")
+        if terminated and terminated.get("exitCode") == 0:
+            continue
+        detail = (terminated or {}).get("reason") or (state.get("waiting") or {}).get("reason")
+        if detail and detail != "PodInitializing":
+            display_status = f"Init:{detail}"
+            break
+    else:
+        for entry in reversed(status.get("containerStatuses") or []):
+            state = entry.get("state") or {}
+            waiting, terminated = state.get("waiting") or {}, state.get("terminated")
+            if waiting.get("reason"):
+                display_status = waiting["reason"]
+            elif terminated:
+                display_status = terminated.get("reason") or (
+                    f"Signal:{terminated['signal']}"
+                    if terminated.get("signal")
+                    else f"ExitCode:{terminated.get('exitCode', 0)}"
+                )
+    if "deletionTimestamp" in body["metadata"]:
+        display_status = "Unknown" if status.get("reason") == "NodeLost" else "Terminating"
+    return display_status
+
+
+def _pod_ready(body: JsonObject, _now: datetime) -> str:
+    statuses = (body.get("status") or {}).get("containerStatuses") or []
+    ready = sum(bool(item.get("ready")) for item in statuses)
+    return f"{ready}/{len((body.get('spec') or {}).get('containers') or [])}"
+
+
+def _pod_restarts(body: JsonObject, _now: datetime) -> str:
+    statuses = (body.get("status") or {}).get("containerStatuses") or []
+    return str(sum(item.get("restartCount", 0) for item in statuses))
+
+
+def _pod_readiness_gates(body: JsonObject, _now: datetime) -> str:
+    gates = (body.get("spec") or {}).get("readinessGates") or []
+    if not gates:
+        return NONE
+    conditions = {item.get("type"): item.get("status") for item in (body.get("status") or {}).get("conditions") or []}
+    return f"{sum(conditions.get(gate.get('conditionType')) == 'True' for gate in gates)}/{len(gates)}"
+
+
+def _job_status(body: JsonObject, _now: datetime) -> str:
+    conditions = {
+        item.get("type") for item in (body.get("status") or {}).get("conditions") or [] if item.get("status") == "True"
+    }
+    for kind, display_status in (
+        ("Complete", "Complete"),
+        ("Failed", "Failed"),
+        ("Suspended", "Suspended"),
+        ("FailureTarget", "FailureTarget"),
+        ("SuccessCriteriaMet", "SuccessCriteriaMet"),
+    ):
+        if kind in conditions:
+            return display_status
+    return "Terminating" if "deletionTimestamp" in body["metadata"] else "Running"
+
+
+def _job_completions(body: JsonObject, _now: datetime) -> str:
+    spec, succeeded = body["spec"], (body.get("status") or {}).get("succeeded", 0)
+    if spec.get("completions") is not None:
+        return f"{succeeded}/{spec['completions']}"
+    parallel = spec.get("parallelism", 0)
+    return f"{succeeded}/1 of {parallel}" if parallel > 1 else f"{succeeded}/1"
+
+
+def _job_duration(body: JsonObject, now: datetime) -> str:
+    status = body.get("status") or {}
+    if not status.get("startTime"):
+        return ""
+    started = datetime.fromisoformat(status["startTime"])
+    ended = datetime.fromisoformat(status["completionTime"]) if status.get("completionTime") else now
+    return format_duration((ended - started).total_seconds())
+
+
+def _pdb_field(key: str) -> Cell:
+    return lambda body, _now: str((body.get("spec") or {}).get(key, "N/A"))
+
+
+def _role_reference(body: JsonObject, _now: datetime) -> str:
+    reference = body.get("roleRef") or {}
+    return f"{reference.get('kind', '')}/{reference.get('name', '')}"
+
+
+def _ready_replicas(body: JsonObject, _now: datetime) -> str:
+    status = body.get("status") or {}
+    return f"{status.get('readyReplicas', 0)}/{(body.get('spec') or {}).get('replicas', 0)}"
+
+
+def _subjects(kind: str) -> Cell:
+    def cell(body: JsonObject, _now: datetime) -> str:
+        subjects = [item for item in body.get("subjects") or [] if item.get("kind") == kind]
+        names = [
+            f"{item.get('namespace', '')}/{item['name']}" if kind == "ServiceAccount" else item["name"]
+            for item in subjects
+        ]
+        return ", ".join(names)
+
+    return cell
+
+
+def _quota(*, limits: bool) -> Cell:
+    def cell(body: JsonObject, _now: datetime) -> str:
+        status = body.get("status") or {}
+        used = status.get("used") or {}
+        hard = sorted((status.get("hard") or {}).items())
+        return ", ".join(
+            f"{key}: {used.get(key, '0')}/{value}" for key, value in hard if key.startswith("limits.") == limits
+        )
+
+    return cell
+
+
+def _hpa_reference(body: JsonObject, _now: datetime) -> str:
+    target = body["spec"]["scaleTargetRef"]
+    return f"{target['kind']}/{target['name']}"
+
+
+def _hpa_targets(body: JsonObject, _now: datetime) -> str:
+    """Format the current and target metrics of an HPA. Current values are unknown until a client sets them."""
+    targets = []
+    reported = value_at(body, "status.currentMetrics") or []
+    for index, metric in enumerate(body["spec"].get("metrics") or []):
+        kind = metric["type"][0].lower() + metric["type"][1:]
+        current = value_at(reported[index], f"{kind}.current") if index < len(reported) else None
+        name = f"{metric[kind]['name']}: " if "name" in metric.get(kind, {}) else ""
+        targets.append(
+            f"{name}{_format_metric(current, '<unknown>')}/{_format_metric(value_at(metric, f'{kind}.target'), '<auto>')}"
+        )
+    joined = ", ".join(targets[:2]) or NONE
+    return f"{joined} + {len(targets) - 2} more..." if len(targets) > 2 else joined
+
+
+def _format_metric(value: JsonObject | None, default: str) -> str:
+    if value and value.get("averageUtilization") is not None:
+        return f"{value['averageUtilization']}%"
+    return str((value or {}).get("averageValue") or (value or {}).get("value") or default)
+
+
+def _last_schedule(body: JsonObject, now: datetime) -> str:
+    last = value_at(body, "status.lastScheduleTime")
+    return format_age(last, now) if last else NONE
+
+
+def _controller_reference(body: JsonObject, _now: datetime) -> str:
+    owner = next((item for item in body["metadata"].get("ownerReferences") or [] if item.get("controller")), None)
+    if owner is None:
+        return NONE
+    group = owner["apiVersion"].rpartition("/")[0]
+    return f"{owner['kind']}{'.' if group else ''}{group}".lower() + f"/{owner['name']}"
+
+
+def _template_columns(path: str = "spec.template", selector_override: Cell | None = None) -> tuple[Column, ...]:
+    return (
+        string_column("Containers", containers_cell("name", path), "Names of the containers.", 1),
+        string_column("Images", containers_cell("image", path), "Images of the containers.", 1),
+        string_column(
+            "Selector", selector_override or selector_cell("spec.selector"), "Labels that select its Pods.", 1
+        ),
+    )
+
+
+_BINDING_COLUMNS = (
+    string_column("Role", _role_reference, "The bound role."),
+    AGE,
+    string_column("Users", _subjects("User"), "Users that have it.", 1),
+    string_column("Groups", _subjects("Group"), "Groups that have it.", 1),
+    string_column("ServiceAccounts", _subjects("ServiceAccount"), "Service accounts that have it.", 1),
+)
+_REPLICA_COLUMNS = (
+    integer_column("Desired", field_cell("spec.replicas", 0), "Wanted replicas."),
+    integer_column("Current", field_cell("status.replicas", 0), "Present replicas."),
+    integer_column("Ready", field_cell("status.readyReplicas", 0), "Ready replicas."),
+    AGE,
+)
+
+COLUMNS: dict[str, tuple[Column, ...]] = {
+    "nodes": (
+        string_column("Status", _node_status, "Readiness, and whether Pods may be scheduled."),
+        string_column("Roles", _node_roles, "Roles from labels."),
+        AGE,
+        string_column("Version", field_cell("status.nodeInfo.kubeletVersion"), "The kubelet's version."),
+        string_column("Internal-IP", _node_address("InternalIP"), "Address inside the cluster.", 1),
+        string_column("External-IP", _node_address("ExternalIP"), "Address from outside.", 1),
+        string_column("OS-Image", _node_info("osImage"), "Operating system.", 1),
+        string_column("Kernel-Version", _node_info("kernelVersion"), "Kernel.", 1),
+        string_column("Container-Runtime", _node_info("containerRuntimeVersion"), "Container runtime.", 1),
+    ),
+    "pods": (
+        string_column("Ready", _pod_ready, "Ready containers of all."),
+        string_column("Status", lambda body, _: pod_status(body), "What the Pod is doing."),
+        string_column("Restarts", _pod_restarts, "How often its containers were started again."),
+        AGE,
+        string_column("IP", field_cell("status.podIP", NONE), "Its address.", 1),
+        string_column("Node", field_cell("spec.nodeName", NONE), "Where it runs.", 1),
+        string_column(
+            "Nominated Node", field_cell("status.nominatedNodeName", NONE), "Where it may run after preemption.", 1
+        ),
+        string_column("Readiness Gates", _pod_readiness_gates, "Further conditions of readiness.", 1),
+    ),
+    "jobs": (
+        string_column("Status", _job_status, "Running, Complete, Failed or Suspended."),
+        string_column("Completions", _job_completions, "Pods that succeeded, of those wanted."),
+        string_column("Duration", _job_duration, "From start to end, or to now."),
+        AGE,
+        *_template_columns(),
+    ),
+    "cronjobs": (
+        string_column("Schedule", field_cell("spec.schedule"), "When it runs."),
+        string_column("Timezone", field_cell("spec.timeZone", NONE), "The time zone of the schedule."),
+        Column("Suspend", "boolean", lambda body, _: str(body["spec"]["suspend"]), "Whether it is suspended."),
+        integer_column("Active", count_cell("status.active"), "Jobs that run now."),
+        string_column("Last Schedule", _last_schedule, "When it ran last."),
+        AGE,
+        *_template_columns("spec.jobTemplate.spec.template", selector_cell("spec.jobTemplate.spec.selector")),
+    ),
+    "leases": (string_column("Holder", field_cell("spec.holderIdentity"), "Who holds it."), AGE),
+    "configmaps": (
+        string_column(
+            "Data", lambda body, _: len(body.get("data") or ()) + len(body.get("binaryData") or ()), "How many entries."
+        ),
+        AGE,
+    ),
+    "secrets": (
+        string_column("Type", field_cell("type"), "What it is for."),
+        string_column("Data", count_cell("data"), "How many entries."),
+        AGE,
+    ),
+    "serviceaccounts": (AGE,),
+    "namespaces": (string_column("Status", field_cell("status.phase"), "Active or Terminating."), AGE),
+    "clusterrolebindings": _BINDING_COLUMNS,
+    "rolebindings": _BINDING_COLUMNS,
+    "poddisruptionbudgets": (
+        string_column("Min Available", _pdb_field("minAvailable"), "Pods that must stay."),
+        string_column("Max Unavailable", _pdb_field("maxUnavailable"), "Pods that may go."),
+        integer_column("Allowed Disruptions", field_cell("status.disruptionsAllowed", 0), "Pods that may go now."),
+        AGE,
+    ),
+    "validatingwebhookconfigurations": (integer_column("Webhooks", count_cell("webhooks"), "How many webhooks."), AGE),
+    "validatingadmissionpolicies": (
+        integer_column("Validations", count_cell("spec.validations"), "How many rules."),
+        # The ParamKind and ParamRef columns are not implemented and always show "<unset>".
+        string_column("ParamKind", lambda _body, _now: UNSET, "The kind of its parameters."),
+        AGE,
+    ),
+    "validatingadmissionpolicybindings": (
+        string_column("PolicyName", field_cell("spec.policyName"), "The policy that it puts into force."),
+        string_column("ParamRef", lambda _body, _now: UNSET, "The policy's parameters."),
+        AGE,
+    ),
+    "deployments": (
+        string_column("Ready", _ready_replicas, "Ready replicas of those wanted."),
+        string_column("Up-to-date", field_cell("status.updatedReplicas", 0), "Replicas of the present template."),
+        string_column("Available", field_cell("status.availableReplicas", 0), "Replicas that serve."),
+        AGE,
+        *_template_columns(),
+    ),
+    "replicasets": (*_REPLICA_COLUMNS, *_template_columns()),
+    "replicationcontrollers": (*_REPLICA_COLUMNS, *_template_columns(selector_override=labels_cell("spec.selector"))),
+    "daemonsets": (
+        integer_column("Desired", field_cell("status.desiredNumberScheduled", 0), "Nodes that should run it."),
+        integer_column("Current", field_cell("status.currentNumberScheduled", 0), "Nodes that run it."),
+        integer_column("Ready", field_cell("status.numberReady", 0), "Nodes where it is ready."),
+        integer_column(
+            "Up-to-date", field_cell("status.updatedNumberScheduled", 0), "Nodes with the present template."
+        ),
+        integer_column("Available", field_cell("status.numberAvailable", 0), "Nodes where it serves."),
+        string_column("Node Selector", labels_cell("spec.template.spec.nodeSelector"), "Labels of its nodes."),
+        AGE,
+        *_template_columns(),
+    ),
+    "statefulsets": (
+        string_column("Ready", _ready_replicas, "Ready replicas of those wanted."),
+        AGE,
+        *_template_columns()[:2],
+    ),
+    "controllerrevisions": (
+        string_column("Controller", _controller_reference, "Whose revision it is."),
+        string_column("Revision", field_cell("revision", 0), "Its number."),
+        AGE,
+    ),
+    "podtemplates": (
+        string_column("Containers", containers_cell("name", "template"), "Names of the containers."),
+        string_column("Images", containers_cell("image", "template"), "Images of the containers."),
+        string_column("Pod Labels", labels_cell("template.metadata.labels"), "Labels of its Pods."),
+    ),
+    "horizontalpodautoscalers": (
+        string_column("Reference", _hpa_reference, "What it scales."),
+        string_column("Targets", _hpa_targets, "Metrics: now, and as wanted."),
+        string_column("MinPods", lambda body, _: str(value_at(body, "spec.minReplicas") or UNSET), "The fewest Pods."),
+        string_column("MaxPods", field_cell("spec.maxReplicas", 0), "The most Pods."),
+        string_column("Replicas", field_cell("status.currentReplicas", 0), "Present Pods."),
+        AGE,
+    ),
+    "priorityclasses": (
+        integer_column("Value", field_cell("value", 0), "The priority."),
+        boolean_column("Global-Default", "globalDefault", "Whether Pods without a class have it."),
+        AGE,
+        string_column("PreemptionPolicy", field_cell("preemptionPolicy"), "Whether its Pods push others away."),
+    ),
+    "runtimeclasses": (string_column("Handler", field_cell("handler"), "The runtime's own name for it."), AGE),
+    "resourcequotas": (
+        string_column("Request", _quota(limits=False), "What is used and what is allowed."),
+        string_column("Limit", _quota(limits=True), "The same for limits."),
+        AGE,
+    ),
+    **event_columns.COLUMNS,
+    **network_columns.COLUMNS,
+    **storage_columns.COLUMNS,
+}
+"""Columns by plural resource name. Other resources use `DEFAULT_COLUMNS`."""

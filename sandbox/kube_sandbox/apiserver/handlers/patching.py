@@ -1,0 +1,276 @@
+"""The patch verb: builds the update function for JSON, merge, strategic merge and apply patches."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import orjson
+
+from kube_sandbox.apimachinery.status import (
+    ApiStatusError,
+    Cause,
+    bad_request,
+    conflict,
+    failure,
+    invalid,
+    invalid_value,
+    not_found,
+    unsupported_media_type,
+)
+from kube_sandbox.apiserver.fieldmanager import managed_fields
+from kube_sandbox.apiserver.fieldmanager.managed_fields import FieldManager, FieldOwners
+from kube_sandbox.apiserver.fieldmanager.type_check import find_type_errors
+from kube_sandbox.apiserver.patch import json_patch, merge_patch, strategic_patch
+from kube_sandbox.apiserver.serializer import body as bodies
+from kube_sandbox.apiserver.serializer import request_object
+from kube_sandbox.apiserver.serializer.decode import DecodeError, json_type
+
+if TYPE_CHECKING:
+    from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.handlers.context import ApiCall, ServerState
+    from kube_sandbox.apiserver.handlers.options import WriteOptions
+    from kube_sandbox.apiserver.handlers.write import UpdateFunc
+    from kube_sandbox.apiserver.registry.resources import Resource
+    from kube_sandbox.apiserver.schema.shape import Shape
+
+MERGE_PATCH = "application/merge-patch+json"
+JSON_PATCH = "application/json-patch+json"
+STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
+APPLY_PATCH = "application/apply-patch+yaml"
+_KUBECTL = "kubectl"
+
+
+def patch_type(call: ApiCall) -> str:
+    """Return the media type of a patch request.
+
+    Raises:
+        ApiStatusError: 415 if the resource does not support the patch type, 413 if the body is too large.
+    """
+    accepted = (
+        [JSON_PATCH, MERGE_PATCH, APPLY_PATCH]
+        if call.resource.custom
+        else [JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, APPLY_PATCH]
+    )
+    kind = bodies.media_type(call.request.headers.get("content-type", ""))
+    if kind not in accepted:
+        raise unsupported_media_type(accepted)
+    if len(call.request.body) > bodies.MAX_BYTES:
+        raise bodies.too_large()
+    return kind
+
+
+def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> UpdateFunc:
+    """Return the function that applies a JSON, merge or strategic merge patch to the stored object.
+
+    Raises:
+        ApiStatusError: 400 if the patch is malformed.
+    """
+    patch = bodies.parse_json(call.request.body, "error decoding patch: ")
+    if kind == JSON_PATCH and not isinstance(patch, list):
+        raise bad_request(
+            "error decoding patch: json: cannot unmarshal object into Go value of type []jsonpatch.Operation"
+        )
+    if kind == JSON_PATCH and not all(isinstance(item, dict) for item in patch):
+        raise bad_request("error decoding patch: json: cannot unmarshal into Go value of type jsonpatch.Operation")
+    if kind != JSON_PATCH and not isinstance(patch, dict):
+        raise bad_request(
+            "error decoding patch: json: cannot unmarshal array into Go value of type map[string]interface {}"
+        )
+    resource = call.resource
+
+    def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
+        if old is None:
+            raise not_found(resource.plural, resource.group, call.target.name)
+        patched = _apply_patch(kind, old, patch, resource)
+        patched_json = request_object.to_compact_json(patched)
+        try:
+            _check_top_level_types(patched)
+            if kind != STRATEGIC_MERGE_PATCH:
+                _check_kind(call, patched, strict=options.field_validation == "Strict")
+            return request_object.decode_and_check_fields(call, patched, options.field_validation, []), None
+        except request_object.UnknownFieldsError as error:
+            raise _invalid_patch_error(
+                request_object.to_compact_json(patch), f"strict decoding error: {error}"
+            ) from None
+        except DecodeError as error:
+            raise _invalid_patch_error(patched_json, str(error)) from None
+
+    return update
+
+
+def _invalid_patch_error(value: str, message: str) -> ApiStatusError:
+    """Return the 422 error for a patch whose result cannot be decoded."""
+    return invalid("", "", "", [Cause("FieldValueInvalid", f"Invalid value: {value}: {message}", "patch")])
+
+
+def _apply_patch(kind: str, old: JsonObject, patch: Any, resource: Resource) -> JsonObject:
+    try:
+        if kind == JSON_PATCH:
+            patched = json_patch.apply(old, patch)
+        elif kind == MERGE_PATCH:
+            patched = merge_patch.merge(old, patch)
+        else:
+            patched = strategic_patch.apply(old, patch, resource.shape)
+    except json_patch.JsonPatchError:
+        raise failure(422, "Invalid", "the server rejected our request due to an error in our request", {}) from None
+    except strategic_patch.MissingMergeKeyError as error:
+        raise failure(500, "", str(error), {}) from None
+    except strategic_patch.StrategicPatchError as error:
+        raise bad_request(str(error)) from None
+    if not isinstance(patched, dict):
+        raise failure(422, "Invalid", "the server rejected our request due to an error in our request", {})
+    return patched
+
+
+def _check_kind(call: ApiCall, body: JsonObject, *, strict: bool) -> None:
+    """Reject a patch that changes the kind or apiVersion. Strategic merge patches skip this check."""
+    resource, kind, version = call.resource, body.get("kind") or "", body.get("apiVersion") or ""
+    if not resource.custom:
+        if not version and not strict:
+            # kube-apiserver decodes an object without apiVersion as empty and then reports the missing name.
+            request_object.check_name(call, {"metadata": {}})
+        if kind not in {"", resource.kind} or version != resource.api_version:
+            raise DecodeError(f'no kind "{kind}" is registered for version "{version}"')
+        return
+    if not kind or not version:
+        raise DecodeError(f"Object '{'apiVersion' if kind else 'Kind'}' is missing")
+    for field, value, expected in (("kind", kind, resource.kind), ("apiVersion", version, resource.api_version)):
+        if value != expected:
+            name = body["metadata"].get("name", "")
+            group = resource.group if field == "kind" else ""
+            raise invalid(str(kind), group, name, [invalid_value(field, value, f"must be {expected}")])
+
+
+def _check_top_level_types(body: JsonObject) -> None:
+    for field, kind, expected in (
+        ("apiVersion", str, "string"),
+        ("kind", str, "string"),
+        ("metadata", dict, "v1.ObjectMeta"),
+    ):
+        value = body.get(field)
+        if value is not None and not isinstance(value, kind):
+            raise DecodeError(
+                f"json: cannot unmarshal {json_type(value)} into Go struct field .{field} of type {expected}"
+            )
+
+
+def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) -> UpdateFunc:
+    """Return the function that merges a server-side apply request into the stored object.
+
+    Raises:
+        ApiStatusError: 400 if the configuration is malformed or has managedFields, 500 if it violates the schema.
+    """
+    resource = call.resource
+    config = bodies.parse_yaml(call.request.body, "error decoding YAML: ")
+    if not isinstance(config, dict):
+        raise bad_request("error decoding YAML: an object is wanted")
+    _check_config(call, config)
+    meta = config["metadata"]
+    last_applied = _last_applied(config) if options.field_manager == _KUBECTL else ""
+    subresource = call.target.subresource
+    manager = FieldManager(options.field_manager, "Apply", subresource)
+    ignored: list[tuple[str, ...]] = []
+    if subresource == "status":
+        ignored = [("f:spec",), ("f:metadata",)] if resource.custom else [("f:spec",)]
+        config.pop("spec", None)
+    elif resource.has_status:
+        ignored = [("f:status",)]
+        config.pop("status", None)
+
+    def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
+        if old is None:
+            if subresource:
+                raise not_found(resource.plural, resource.group, call.target.name)
+            if meta.get("uid"):
+                raise conflict(
+                    resource.plural,
+                    resource.group,
+                    call.target.name,
+                    f"uid mismatch: the provided object specified uid {meta['uid']}, and no existing object was found",
+                )
+            if meta.get("resourceVersion"):
+                raise not_found(resource.plural, resource.group, call.target.name)
+            owners: FieldOwners = {}
+        else:
+            owners = managed_fields.read(old["metadata"])
+            old["metadata"].pop("managedFields", None)
+        decoded = _decode_copy(call, config, resource.shape_without_defaults())
+        _drop_system_fields(decoded, meta)
+        merged, owners = managed_fields.apply(
+            old,
+            decoded,
+            resource.shape,
+            owners,
+            manager,
+            resource.api_version,
+            state.now(),
+            force=options.force,
+            ignored=ignored,
+        )
+        annotations = merged["metadata"].get("annotations") or {}
+        if last_applied and annotations.get(managed_fields.LAST_APPLIED_ANNOTATION):
+            annotations[managed_fields.LAST_APPLIED_ANNOTATION] = last_applied
+        return _decode_copy(call, merged), owners
+
+    return update
+
+
+def _last_applied(config: JsonObject) -> str:
+    """Return the last-applied-configuration value that keeps client-side apply working after a server-side apply."""
+    stripped = _copy(config)
+    (stripped["metadata"].get("annotations") or {}).pop(managed_fields.LAST_APPLIED_ANNOTATION, None)
+    text = orjson.dumps(stripped, option=orjson.OPT_SORT_KEYS).decode()
+    for char in "<>&\u2028\u2029":
+        text = text.replace(char, f"\\u{ord(char):04x}")
+    return f"{text}\n"
+
+
+def _decode_copy(call: ApiCall, body: JsonObject, shape: Shape | None = None) -> JsonObject:
+    """Return a decoded and pruned copy of `body`."""
+    try:
+        return request_object.decode_object(call.resource, _copy(body), [], shape)
+    except DecodeError as error:
+        raise _typed_patch_error(call, "", str(error)) from None
+
+
+def _copy(config: JsonObject) -> JsonObject:
+    """Return a deep copy."""
+    copied: JsonObject = bodies.parse_json(request_object.to_compact_json(config).encode(), "")
+    return copied
+
+
+def _drop_system_fields(config: JsonObject, meta: JsonObject) -> None:
+    for key in ("creationTimestamp", "generation", "deletionTimestamp", "selfLink", "managedFields"):
+        config["metadata"].pop(key, None)
+    if not meta.get("resourceVersion"):
+        config["metadata"].pop("resourceVersion", None)
+
+
+def _check_config(call: ApiCall, config: JsonObject) -> None:
+    resource = call.resource
+    if not config.get("kind") or not config.get("apiVersion"):
+        raise bad_request("invalid object type: apiVersion and kind must be set")
+    request_object.check_kind(call, config)
+    meta = config["metadata"] = {} if config.get("metadata") is None else config["metadata"]
+    if not isinstance(meta, dict):
+        raise _typed_patch_error(call, "", ".metadata: expected map")
+    if not isinstance(meta.get("name", ""), str):
+        raise _typed_patch_error(call, "", ".metadata.name: expected string")
+    if meta.get("managedFields"):
+        raise bad_request("metadata.managedFields must be nil")
+    meta.setdefault("name", call.target.name)
+    if meta["name"] != call.target.name:
+        raise bad_request(
+            f"the name of the object ({meta['name']}) does not match the name on the URL ({call.target.name})"
+        )
+    object_key = f"{meta.get('namespace', '')}/{call.target.name}"
+    problems = list(find_type_errors(config, resource.shape_without_defaults(), ""))
+    if problems:
+        raise _typed_patch_error(call, object_key, "\n".join(problems))
+
+
+def _typed_patch_error(call: ApiCall, object_key: str, problems: str) -> ApiStatusError:
+    """Return the 500 error that kube-apiserver returns for a configuration that violates the schema."""
+    resource = call.resource
+    subject = f"({object_key or '/'}; {resource.api_version}, Kind={resource.kind})"
+    return failure(500, "", f"failed to create typed patch object {subject}: {problems}")

@@ -1,0 +1,1 @@
+"""The JSON patch, JSON merge patch and strategic merge patch algorithms, used by `handlers/patching.py`."""

@@ -1,0 +1,141 @@
+"""JSON patch (RFC 6902). As in kube-apiserver, `replace` adds a key that is missing."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any
+
+_MAX_OPERATIONS = 10_000
+
+
+class JsonPatchError(ValueError):
+    """A JSON patch cannot be applied, for example because a test failed or a path does not exist."""
+
+
+def apply(document: Any, operations: Any) -> Any:
+    """Apply the operations in order and return the patched document.
+
+    Args:
+        document: The parsed JSON. It may be modified even if the patch fails, so pass a copy.
+        operations: The list of patch operations.
+
+    Raises:
+        JsonPatchError: An operation cannot be applied.
+    """
+    if not isinstance(operations, list):
+        raise JsonPatchError("a JSON patch is a list of operations")
+    if len(operations) > _MAX_OPERATIONS:
+        raise JsonPatchError(f"the allowed maximum operations in a JSON patch is {_MAX_OPERATIONS}")
+    root = {"": document}
+    for operation in operations:
+        if not isinstance(operation, dict):
+            raise JsonPatchError("an operation of a JSON patch is an object")
+        _apply_operation(root, operation)
+    return root[""]
+
+
+def _apply_operation(root: dict[str, Any], operation: dict[str, Any]) -> None:
+    path = _parse_pointer(operation.get("path"))
+    name = operation.get("op")
+    if name == "test":
+        if not json_equal(_find_or_null(root, path), operation.get("value")):
+            raise JsonPatchError(f"testing value {operation.get('path')} failed")
+    elif name == "add":
+        _put(root, path, _operation_value(operation), insert=True)
+    elif name == "replace":
+        _put(root, path, _operation_value(operation), insert=False)
+    elif name == "remove":
+        _pop(root, path)
+    elif name == "move":
+        _put(root, path, _pop(root, _parse_pointer(operation.get("from"))), insert=True)
+    elif name == "copy":
+        _put(root, path, copy.deepcopy(_find(root, _parse_pointer(operation.get("from")))), insert=True)
+    else:
+        raise JsonPatchError(f"unknown operation {name!r}")
+
+
+def _operation_value(operation: dict[str, Any]) -> Any:
+    if "value" not in operation:
+        raise JsonPatchError("the operation has no value")
+    return copy.deepcopy(operation["value"])
+
+
+def _parse_pointer(text: Any) -> list[str]:
+    if not isinstance(text, str) or (text and not text.startswith("/")):
+        raise JsonPatchError(f"{text!r} is no JSON pointer")
+    return [part.replace("~1", "/").replace("~0", "~") for part in text.split("/")]
+
+
+def _parse_index(token: str, size: int) -> int:
+    try:
+        index = int(token)
+    except ValueError:
+        raise JsonPatchError(f"{token!r} is no list index") from None
+    if index < 0:
+        index += size
+    if not 0 <= index < size:
+        raise JsonPatchError(f"index {token} is out of bounds")
+    return index
+
+
+def _find(root: Any, path: list[str]) -> Any:
+    value = root
+    for token in path:
+        if isinstance(value, dict):
+            if token not in value:
+                raise JsonPatchError(f"no value at {'/'.join(path)}")
+            value = value[token]
+        elif isinstance(value, list):
+            value = value[_parse_index(token, len(value))]
+        else:
+            raise JsonPatchError(f"no value at {'/'.join(path)}")
+    return value
+
+
+def _find_or_null(root: Any, path: list[str]) -> Any:
+    """Return the value at a path. As in kube-apiserver, a missing key of an existing object is null."""
+    parent = _find(root, path[:-1]) if len(path) > 1 else root
+    if isinstance(parent, dict) and path[-1] not in parent:
+        return None
+    return _find(root, path)
+
+
+def _put(root: Any, path: list[str], value: Any, *, insert: bool) -> None:
+    parent = _find(root, path[:-1]) if len(path) > 1 else root
+    token = path[-1]
+    if isinstance(parent, dict):
+        parent[token] = value
+    elif isinstance(parent, list):
+        if token == "-" and insert:
+            parent.append(value)
+        elif insert:
+            parent.insert(_parse_index(token, len(parent) + 1), value)
+        else:
+            parent[_parse_index(token, len(parent))] = value
+    else:
+        raise JsonPatchError(f"no object or list at {'/'.join(path[:-1])}")
+
+
+def _pop(root: Any, path: list[str]) -> Any:
+    parent = _find(root, path[:-1]) if len(path) > 1 else root
+    token = path[-1]
+    if isinstance(parent, dict):
+        if token not in parent or (not token and parent is root):
+            raise JsonPatchError(f"nothing to remove at {'/'.join(path)}")
+        return parent.pop(token)
+    if isinstance(parent, list):
+        return parent.pop(_parse_index(token, len(parent)))
+    raise JsonPatchError(f"nothing to remove at {'/'.join(path)}")
+
+
+def json_equal(first: Any, second: Any) -> bool:
+    """Return whether two JSON values are equal. Unlike `==`, this distinguishes true from 1."""
+    if first != second:
+        return False
+    if first is second or repr(first) == repr(second):  # Fast path that avoids the recursion in most cases.
+        return True
+    if isinstance(first, dict):
+        return all(json_equal(value, second[key]) for key, value in first.items())
+    if isinstance(first, list):
+        return all(map(json_equal, first, second))
+    return isinstance(first, bool) is isinstance(second, bool)

@@ -1,1 +1,0 @@
-"""What requests mean: decoding, defaults, validation, patches, ownership, deletion, admission, authorisation."""

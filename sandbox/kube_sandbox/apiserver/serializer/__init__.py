@@ -1,0 +1,1 @@
+"""Decoding of request bodies into objects. Start reading at `request_object.py`."""

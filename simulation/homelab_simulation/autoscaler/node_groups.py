@@ -1,0 +1,172 @@
+"""Pure functions that classify nodes and describe the state of a node group in one iteration."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from homelab_simulation.autoscaler.provider_client import provider_id
+from kube_sandbox.apimachinery import objects
+from kube_sandbox.scheduling.fit import NodeState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from datetime import datetime
+
+    from homelab_api.meta import JsonObject
+    from homelab_simulation.autoscaler.provider_client import GroupOptions, InstanceInfo, NodeGroup
+
+TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
+DELETION_CANDIDATE_TAINT: Final = "DeletionCandidateOfClusterAutoscaler"
+SCALE_DOWN_DISABLED: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+_STARTUP_PREFIXES: Final = (
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+)
+_BAD_CONDITIONS: Final = ("DiskPressure", "NetworkUnavailable")
+_NOT_READY_TAINTS: Final = frozenset(
+    f"node.kubernetes.io/{name}" for name in ("not-ready", "disk-pressure", "network-unavailable")
+)
+_STATUS_PREFIX: Final = "status-taint.cluster-autoscaler.kubernetes.io/"
+_STRIPPED_PREFIXES: Final = (
+    *_STARTUP_PREFIXES,
+    _STATUS_PREFIX,
+    "node.kubernetes.io/",
+    "node.cloudprovider.kubernetes.io/",
+)
+
+
+@dataclass(slots=True)
+class GroupState:
+    """The state of one node group.
+
+    Attributes:
+        group: The group's ID and size limits.
+        target: The target size reported by the provider.
+        options: The group's autoscaling options.
+        ready: Nodes that are ready.
+        starting: Unready nodes that are still within the startup time.
+        unready: Unready nodes that are past the startup time.
+        deleted: Nodes with the deletion taint.
+        suspended: Unready nodes with the Suspended condition.
+        unregistered: Instances that are expected to register a node.
+        overdue: Instances that did not register within the provision time.
+        errors: Instances with a creation error.
+        upcoming: The number of nodes that the autoscaler expects to arrive.
+    """
+
+    group: NodeGroup
+    target: int
+    options: GroupOptions
+    ready: list[JsonObject] = field(default_factory=list)
+    starting: list[JsonObject] = field(default_factory=list)
+    unready: list[JsonObject] = field(default_factory=list)
+    deleted: list[JsonObject] = field(default_factory=list)
+    suspended: list[JsonObject] = field(default_factory=list)
+    unregistered: list[InstanceInfo] = field(default_factory=list)
+    overdue: list[InstanceInfo] = field(default_factory=list)
+    errors: list[InstanceInfo] = field(default_factory=list)
+    upcoming: int = 0
+
+    @property
+    def id(self) -> str:
+        """The group's ID."""
+        return self.group.id
+
+    @property
+    def registered(self) -> list[JsonObject]:
+        """The group's nodes that are not being deleted."""
+        return [*self.ready, *self.starting, *self.unready, *self.suspended]
+
+    def missing(self) -> int:
+        """Return how many nodes of the target size have not arrived yet. Starting nodes count as not arrived."""
+        return self.target - len(self.ready) - len(self.unready) - len(self.suspended) - len(self.overdue)
+
+
+def is_ready(node: JsonObject, startup_taints: Iterable[str], gpu_label: str = "") -> bool:
+    """Return whether the autoscaler considers a node ready.
+
+    The node needs healthy conditions and no not-ready or startup taint. If it has the GPU label, it also needs an
+    allocatable GPU.
+    """
+    if not objects.condition_is(node, "Ready") or any(objects.condition_is(node, kind) for kind in _BAD_CONDITIONS):
+        return False
+    keys = [str(taint.get("key")) for taint in objects.spec(node).get("taints") or []]
+    # A node keeps the not-ready taint briefly after it becomes Ready, and no pod fits on it until then.
+    if any(key in _NOT_READY_TAINTS or key in startup_taints or key.startswith(_STARTUP_PREFIXES) for key in keys):
+        return False
+    if gpu_label and gpu_label in objects.labels(node):
+        allocatable = objects.status(node).get("allocatable") or {}
+        return any("gpu" in name and str(amount) != "0" for name, amount in allocatable.items())
+    return True
+
+
+def has_taint(node: JsonObject, key: str) -> bool:
+    """Return whether the node has a taint with this key."""
+    return any(taint.get("key") == key for taint in objects.spec(node).get("taints") or [])
+
+
+def node_age(node: JsonObject, now: datetime) -> float:
+    """Return the seconds since the node was created."""
+    created = objects.parse_time(objects.metadata(node).get("creationTimestamp"))
+    return (now - created).total_seconds() if created else 0.0
+
+
+def stable_for(node: JsonObject, now: datetime) -> float:
+    """Return the seconds since the node's Ready condition last changed."""
+    ready = objects.condition(node, "Ready") or {}
+    since = objects.parse_time(ready.get("lastTransitionTime"))
+    return (now - since).total_seconds() if since else node_age(node, now)
+
+
+def classify_node(group_state: GroupState, node: JsonObject, *, ready: bool, now: datetime) -> None:
+    """Add a registered node to the matching list of the group's state."""
+    if has_taint(node, TO_BE_DELETED_TAINT):
+        group_state.deleted.append(node)
+    elif ready:
+        group_state.ready.append(node)
+    elif objects.condition_is(node, "Suspended"):
+        group_state.suspended.append(node)
+    elif node_age(node, now) < group_state.options.startup_time:
+        group_state.starting.append(node)
+    else:
+        group_state.unready.append(node)
+
+
+def unregistered_instances(instances: Iterable[InstanceInfo], nodes: Iterable[JsonObject]) -> list[InstanceInfo]:
+    """Return the instances that should have a node, but whose ID equals no node's providerID."""
+    provider_ids = {provider_id(node) for node in nodes}
+    return [i for i in instances if not (i.deleting or i.error or i.running_with_error or i.id in provider_ids)]
+
+
+def as_template(node: JsonObject, group: str) -> JsonObject:
+    """Turn a node into a template for its group: renamed, schedulable and without transient taints."""
+    taints = [
+        taint for taint in objects.spec(node).get("taints") or [] if not _is_transient_taint(str(taint.get("key")))
+    ]
+    name = f"template-node-for-{group}"
+    labels = {**objects.labels(node), "kubernetes.io/hostname": name}
+    return {
+        "metadata": {"name": name, "labels": labels},
+        "spec": {"taints": taints},
+        "status": objects.status(node),
+    }
+
+
+def template_states(template: JsonObject, count: int, first: int = 0) -> list[NodeState]:
+    """Return empty placeholder nodes for nodes that do not exist yet."""
+    states = []
+    for number in range(first, first + count):
+        metadata = {**template["metadata"], "name": f"{objects.name(template)}-{number}"}
+        states.append(NodeState({**template, "metadata": metadata}))
+    return states
+
+
+def is_cluster_healthy(ready: Mapping[str, bool], ok_unready: int, percentage: float) -> bool:
+    """Return whether few enough nodes are unready. All nodes count, including those outside any group."""
+    unready = sum(not value for value in ready.values())
+    return unready <= ok_unready or unready <= len(ready) * percentage / 100
+
+
+def _is_transient_taint(key: str) -> bool:
+    return key in {TO_BE_DELETED_TAINT, DELETION_CANDIDATE_TAINT} or key.startswith(_STRIPPED_PREFIXES)

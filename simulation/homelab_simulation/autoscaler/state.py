@@ -1,0 +1,113 @@
+"""The state that the autoscaler keeps between iterations. It is in memory only and is lost on restart."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from homelab_simulation.autoscaler.options import AutoscalerDurations
+    from homelab_simulation.autoscaler.provider_client import InstanceInfo
+
+
+@dataclass(slots=True)
+class ScaleUpRequest:
+    """A scale-up whose nodes have not all arrived yet.
+
+    Attributes:
+        increase: The total number of nodes requested. Creation errors reduce it, but arriving nodes do not.
+        at: The time of the latest increase.
+    """
+
+    increase: int
+    at: float
+
+
+@dataclass(slots=True)
+class GroupBackoff:
+    """A period after a failure during which a group is not scaled up.
+
+    Attributes:
+        until: When the backoff ends.
+        duration: The length of the backoff, which doubles with each failure.
+        failed_at: The time of the latest failure.
+        reason: The cause of the latest failure.
+    """
+
+    until: float
+    duration: float
+    failed_at: float
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class JournalEntry:
+    """An entry in the autoscaler's journal. The real autoscaler would emit an Event or a log line."""
+
+    at: float
+    kind: str
+    subject: str
+    text: str = ""
+
+
+@dataclass(slots=True)
+class NodeDeletion:
+    """A node deletion in progress. The node is tainted, then drained, then deleted through the provider.
+
+    Attributes:
+        node: The node's name.
+        group: The group's ID.
+        tainted_at: When the deletion taint was added.
+        evicting_since: When eviction started, or None if it has not started.
+    """
+
+    node: str
+    group: str
+    tainted_at: float
+    evicting_since: float | None = None
+
+
+@dataclass(slots=True)
+class AutoscalerState:
+    """All state of one autoscaler process. Times are monotonic clock readings."""
+
+    requests: dict[str, ScaleUpRequest] = field(default_factory=dict)
+    backoffs: dict[str, GroupBackoff] = field(default_factory=dict)
+    instances: dict[str, list[InstanceInfo]] = field(default_factory=dict)
+    instances_listed_at: float | None = None
+    unregistered_since: dict[str, float] = field(default_factory=dict)
+    mismatch_since: dict[str, tuple[int, float]] = field(default_factory=dict)
+    errors_seen: set[str] = field(default_factory=set)
+    templates: dict[str, JsonObject] = field(default_factory=dict)
+    unneeded_since: dict[str, float] = field(default_factory=dict)
+    deletions: dict[str, NodeDeletion] = field(default_factory=dict)
+    deleted_at: dict[str, float] = field(default_factory=dict)
+    added_at: float | None = None
+    removed_at: float | None = None
+    failed_at: float | None = None
+    journal: list[JournalEntry] = field(default_factory=list)
+    old_taints_cleaned: bool = False
+
+    def is_backed_off(self, group: str, now: float) -> bool:
+        """Return whether the group is in backoff."""
+        backoff = self.backoffs.get(group)
+        return backoff is not None and now < backoff.until
+
+    def back_off(self, group: str, reason: str, now: float, times: AutoscalerDurations) -> None:
+        """Start a backoff for the group. It is twice as long as the previous one, unless that was long ago."""
+        previous = self.backoffs.get(group)
+        duration = times.initial_backoff
+        if previous is not None and now - previous.failed_at < times.backoff_reset:
+            duration = min(previous.duration * 2, times.max_backoff)
+        self.backoffs[group] = GroupBackoff(now + duration, duration, now, reason)
+
+    def request(self, group: str, delta: int, now: float) -> None:
+        """Record a scale-up that the provider accepted."""
+        existing = self.requests.get(group)
+        if existing is None:
+            self.requests[group] = ScaleUpRequest(delta, now)
+        else:
+            existing.increase += delta
+            existing.at = now
+        self.added_at = now

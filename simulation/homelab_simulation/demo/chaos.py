@@ -1,0 +1,101 @@
+"""Kills the manager at random times during the demo, to show that it recovers without losing work."""
+
+from __future__ import annotations
+
+import random
+import threading
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, Self
+
+from homelab_autoscaler.runtime import ApiError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_simulation.demo.processes import ChildProcesses
+    from homelab_simulation.demo.screen import Screen
+
+LEASE_FLAGS: Final = ("--lease-duration=3s", "--renew-deadline=2s", "--retry-period=400ms")
+"""A new manager must wait for the old Lease to expire. A short Lease lets ten kills fit into a minute."""
+_POLL_INTERVAL: Final = 0.1
+_TICK: Final = 0.02
+_IDLE_CLOCK_RATE: Final = 0.03
+
+
+class ManagerKiller:
+    """A context manager that kills the manager with SIGKILL at random times, from a background thread.
+
+    The kills should hit the manager while it is working. Their times are therefore drawn uniformly on a special clock.
+    That clock runs normally during power operations, very slowly while the pool is idle, and not at all while there is
+    no leader.
+    """
+
+    def __init__(
+        self,
+        children: ChildProcesses,
+        screen: Screen,
+        holder: Callable[[], str],
+        busy: Callable[[], bool],
+        *,
+        kills: int,
+        length: float,
+        seed: int | None,
+    ) -> None:
+        """Plan the kills. Entering the context starts the thread.
+
+        Args:
+            children: Holds the manager process and restarts it.
+            screen: Displays each kill.
+            holder: Returns the identity of the current leader. It may raise ApiError.
+            busy: Returns whether any machine is booting or shutting down.
+            kills: The number of kills.
+            length: The seconds over which the kills are spread, on the clock that the class describes.
+            seed: The random seed for the kill times, or None to pick one.
+        """
+        self.seed = random.randrange(10**6) if seed is None else seed  # noqa: S311 - not used for security
+        rng = random.Random(self.seed)  # noqa: S311 - not used for security
+        moments = sorted(rng.uniform(0, length) for _ in range(kills))
+        self._gaps = [later - earlier for earlier, later in pairwise([0.0, *moments])]
+        self._children = children
+        self._screen = screen
+        self._holder = holder
+        self._busy = busy
+        self._stop = threading.Event()
+        self._done = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="killer", daemon=True)
+
+    def __enter__(self) -> Self:
+        if self._gaps:
+            self._screen.info(f"the manager will be killed {len(self._gaps)} times (moments from seed {self.seed})")
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._stop.set()
+        self._thread.join()
+
+    @property
+    def done(self) -> bool:
+        """Whether all kills have happened and a new leader has been elected."""
+        return self._done.is_set()
+
+    def _run(self) -> None:
+        for number, gap in enumerate(self._gaps, start=1):
+            while gap > 0:
+                if self._stop.wait(_TICK):
+                    return
+                gap -= _TICK if self._busy() else _TICK * _IDLE_CLOCK_RATE  # noqa: PLW2901 - counts down
+            victim = self._children.named("manager")
+            leader = self._leader()
+            victim.process.kill()
+            self._screen.info(f"kill {number} of {len(self._gaps)}: pid {victim.pid}")
+            while self._leader() in ("", leader):
+                if self._stop.wait(_POLL_INTERVAL):
+                    return
+        self._done.set()
+
+    def _leader(self) -> str:
+        try:
+            return self._holder()
+        except ApiError:
+            return ""

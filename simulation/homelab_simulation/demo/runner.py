@@ -1,0 +1,103 @@
+"""Runs a demo scenario: sets up its directory and screen, prints the summary, and cleans up."""
+
+from __future__ import annotations
+
+import shutil
+import signal
+import sysconfig
+import tempfile
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from rich.console import Console
+
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_simulation.demo.processes import ChildProcesses
+from homelab_simulation.demo.screen import LiveScreen, PlainScreen
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from types import FrameType
+
+    from homelab_simulation.demo.processes import ChildProcess
+    from homelab_simulation.demo.scenarios.base import Scenario, ScenarioResult
+    from homelab_simulation.demo.screen import Screen
+
+
+def run_demo(
+    scenario_factory: Callable[[Path, ChildProcesses, Screen], Scenario],
+    *,
+    time_factor: float,
+    keep: bool,
+    data_dir: Path | None,
+) -> None:
+    """Run a scenario and print its summary.
+
+    Args:
+        scenario_factory: Creates the scenario from a directory, the child processes and a screen.
+        time_factor: The scenario's time factor, which is shown in the title.
+        keep: Leave all processes running at the end.
+        data_dir: The directory for the demo's files, or None for a new temporary directory.
+
+    Raises:
+        CommandError: The scenario failed.
+        KeyboardInterrupt: The demo received SIGINT or SIGTERM. All processes have been stopped.
+    """
+    console = Console()
+    started = time.monotonic()
+    speed = "in real time" if time_factor == 1 else f"every wait is {time_factor:g} times shorter"
+    title = f"homelab-autoscaler demo   {speed}"
+    screen = LiveScreen(console, started, title) if console.is_terminal else PlainScreen(console, started)
+    if not console.is_terminal:
+        console.print(title, highlight=False)
+    for signal_number in (signal.SIGINT, signal.SIGTERM):  # Shells start background jobs with SIGINT ignored.
+        signal.signal(signal_number, _interrupt)
+    directory = _prepare_directory(data_dir)
+    finished = False
+    try:
+        with ChildProcesses(directory) as children:
+            with screen as open_screen:
+                scenario = scenario_factory(directory, children, open_screen)
+                outcome = scenario.run()
+            console.print(scenario.report(outcome))
+            if keep:
+                _print_keep_instructions(console, children.keep(), outcome, scenario.commands(outcome), directory)
+        finished = True
+    finally:
+        if finished and not keep and data_dir is None:
+            shutil.rmtree(directory, ignore_errors=True)  # A failed run keeps its logs.
+
+
+def _prepare_directory(data_dir: Path | None) -> Path:
+    if data_dir is None:
+        return Path(tempfile.mkdtemp(prefix="homelab-demo-"))
+    try:
+        data_dir.mkdir(parents=True, exist_ok=True)
+        if any(data_dir.iterdir()):
+            raise CommandError(f"--data-dir: {data_dir} is not empty: choose a new directory, or empty it")
+    except OSError as error:
+        raise CommandError(f"--data-dir: {data_dir} cannot be used: {error.strerror or error}") from error
+    return data_dir.resolve()
+
+
+def _interrupt(signum: int, frame: FrameType | None) -> None:
+    del signum, frame
+    raise KeyboardInterrupt
+
+
+def _print_keep_instructions(
+    console: Console,
+    children: Sequence[ChildProcess],
+    outcome: ScenarioResult,
+    commands: Sequence[str],
+    directory: Path,
+) -> None:
+    pids = " ".join(str(child.pid) for child in reversed(children))
+    console.print("\nEverything is still running. Look at it with kubectl:")
+    # `make demo` uses a virtual environment that is not activated. It also contains kubectl.
+    path = () if shutil.which("homelab-autoscaler") else (f'export PATH="$PATH:{sysconfig.get_path("scripts")}"',)
+    for line in (f"export KUBECONFIG={outcome.endpoints.kubeconfig}", *path, *commands):
+        console.print(f"  {line}", soft_wrap=True, highlight=False)
+    console.print(f"Or in a browser: {outcome.web_url}", soft_wrap=True, highlight=False)
+    console.print(f"Logs are in {directory}. Stop it with:\n  kill {pids}", soft_wrap=True, highlight=False)

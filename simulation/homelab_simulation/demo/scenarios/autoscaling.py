@@ -1,0 +1,202 @@
+"""The default demo scenario. Pending pods cause machines to power on, and deleting the pods powers them off.
+
+The simulated Cluster Autoscaler requests and releases the machines.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import Pod, Secret
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, SlotPhase
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.scenarios.base import (
+    OPERATOR_NAMESPACE,
+    START_TIMEOUT,
+    TIMEOUT_MARGIN,
+    Scenario,
+    ScenarioOptions,
+    is_scaled_to_zero,
+)
+from homelab_simulation.demo.summary import autoscaling_report
+from kube_sandbox.net import free_port
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from rich.console import RenderableType
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+    from homelab_simulation.demo.processes import ChildProcesses
+    from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioResult
+    from homelab_simulation.demo.screen import Screen
+
+CLIENT_SECRET: Final = "homelab-autoscaler-grpc-client"  # noqa: S105 - an object name, not a password
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AutoscalingOptions(ScenarioOptions):
+    """Options for the autoscaling scenario.
+
+    Attributes:
+        machines: The number of machines in the pool. It must be at least the number of pods.
+        pods: The number of pods. Each one needs its own machine.
+        work_seconds: How long the pods run, before applying the time factor.
+    """
+
+    machines: int = 3
+    pods: int = 2
+    work_seconds: float = 120.0
+
+
+class AutoscalingScenario(Scenario):
+    """Scales a pool up for pending pods and back down to zero."""
+
+    def __init__(self, options: AutoscalingOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
+        self._autoscaling_options = options
+        self._grpc_port = free_port()
+        super().__init__(
+            options,
+            directory,
+            children,
+            screen,
+            machines=pool.machines(map(pool.slot_name, range(1, options.machines + 1))),
+            manager_flags=(
+                f"--grpc-address=127.0.0.1:{self._grpc_port}",
+                "--grpc-host=127.0.0.1",
+                "--grpc-host=localhost",
+            ),
+        )
+
+    def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        """Create the pool, start the autoscaler, and scale up and down."""
+        self._create_pool(client, endpoints)
+        self._start_autoscaler(client, endpoints)
+        with self._manager_killer(client) as killer:
+            self._scale_up(client)
+            self._scale_down(client)
+            if self._autoscaling_options.kills:
+                self._finish_kills(client, killer, self._autoscaling_options.pods)
+
+    def report(self, outcome: ScenarioResult) -> RenderableType:
+        """Return the timeline, power commands, energy use and manager statistics."""
+        return autoscaling_report(outcome, self._autoscaling_options.time_factor)
+
+    def commands(self, outcome: ScenarioResult) -> Sequence[str]:
+        """Return commands for exploring the pool."""
+        return (
+            "kubectl get nodes.infra.homecluster.dev -o wide",
+            "kubectl get nodeclaims -o wide",
+            "kubectl get events",
+            "homelab-autoscaler claim rack-3             # switch a machine on by hand",
+            f"curl {outcome.endpoints.bmc}/ledger             # every power command so far",
+        )
+
+    def _create_pool(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        count = self._autoscaling_options.machines
+        self._screen.step(f"Declare a pool of {count} machines; all are off")
+        client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
+        client.create_json(Group, pool.group(count, self._autoscaling_options.time_factor), pool.NAMESPACE)
+        for number in range(1, count + 1):
+            client.create_json(Node, pool.slot(number, endpoints.bmc), pool.NAMESPACE)
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: (
+                len(snapshot.slots) == count and all(slot.status.phase is SlotPhase.OFF for slot in snapshot.slots)
+            ),
+            "the slots were not observed off",
+            START_TIMEOUT,
+        )
+
+    def _start_autoscaler(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        self._screen.step("Start the small autoscaler: gRPC with mutual TLS, certificates made by the manager")
+        secret = self._wait_for_object(
+            client, Secret, CLIENT_SECRET, OPERATOR_NAMESPACE, "the manager made no certificates"
+        )
+        self._children.start(
+            "autoscaler",
+            [
+                f"--kubeconfig={endpoints.kubeconfig}",
+                f"--cloud-config={self._write_cloud_config(secret)}",
+                f"--speed={self._autoscaling_options.time_factor:g}",
+                # Set these as flags, not on the Group. With per-group options, current autoscalers treat starting nodes
+                # as unready and request an extra machine.
+                "--scale-down-unneeded-time=1m",
+                "--scale-down-delay-after-add=5m",
+            ],
+            module="homelab_simulation.autoscaler",
+        )
+
+    def _write_cloud_config(self, secret: Secret) -> Path:
+        """Write the autoscaler's `--cloud-config` file and the PEM files that it references."""
+        files = {}
+        for key, entry in (("cert", "tls.crt"), ("key", "tls.key"), ("cacert", "ca.crt")):
+            path = self._directory / f"autoscaler-{entry}"
+            path.touch(mode=0o600)
+            path.write_bytes(base64.b64decode(secret.data[entry]))
+            files[key] = str(path)
+        config = self._directory / "cloud-config.yaml"
+        config.write_text(json.dumps({"address": f"127.0.0.1:{self._grpc_port}", **files}), encoding="utf-8")
+        return config
+
+    def _scale_up(self, client: Client) -> None:
+        count = self._autoscaling_options.pods
+        self._screen.step(f"Create {count} pods. No node has room for them")
+        for number in range(1, count + 1):
+            client.create_json(Pod, pool.pod(number), pool.NAMESPACE)
+        timeout = self._settings.boot_budget + TIMEOUT_MARGIN
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: len(_active_claims(snapshot)) == count,
+            f"{count} claims did not appear",
+            START_TIMEOUT,
+        )
+        self._screen.step(f"The autoscaler asked for {count} machines: claims, startup Jobs, boots")
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: sum(claim.phase is ClaimPhase.READY for claim in snapshot.claims) == count,
+            f"{count} claims did not become ready",
+            timeout,
+        )
+        self._screen.step("The machines are ready; the pods run")
+        self._wait_for_snapshot(
+            client, lambda snapshot: _running_pod_count(snapshot) == count, "the pods did not run", timeout
+        )
+        self._display_for(client, self._autoscaling_options.work_seconds / self._autoscaling_options.time_factor)
+
+    def _scale_down(self, client: Client) -> None:
+        self._screen.step("The work is done: the pods go, and nobody needs the machines")
+        for number in range(1, self._autoscaling_options.pods + 1):
+            client.delete(Pod, f"work-{number}", pool.NAMESPACE)
+        settings = self._settings
+        timeout = settings.job_timeout + settings.off_settle + settings.lease_silence + settings.finalizer_poll
+        scale_down_delay = (
+            1500 / self._autoscaling_options.time_factor
+        )  # Longer than the autoscaler's scale-down delays.
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: any(claim.deleting for claim in snapshot.claims),
+            "the autoscaler did not withdraw",
+            scale_down_delay + TIMEOUT_MARGIN,
+        )
+        self._screen.step("The autoscaler withdrew: cordon, drain, shutdown Jobs")
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: is_scaled_to_zero(snapshot, self._autoscaling_options.pods),
+            "the machines did not go off, or claims did not end completed",
+            timeout + scale_down_delay + TIMEOUT_MARGIN,
+        )
+        self._screen.step("All machines are off, their nodes are gone, the claims ended completed")
+
+
+def _active_claims(snapshot: PoolSnapshot) -> list[NodeClaim]:
+    return [claim for claim in snapshot.claims if claim.active]
+
+
+def _running_pod_count(snapshot: PoolSnapshot) -> int:
+    return sum(pod.status.phase == "Running" and pod.metadata.labels.get("app") == "work" for pod in snapshot.pods)

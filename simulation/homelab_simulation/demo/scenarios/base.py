@@ -1,0 +1,322 @@
+"""The base class of the demo's scenarios, which starts the control plane and the manager and waits for each step.
+
+Every component runs as a separate process. This process acts as the user, who creates objects and watches the result.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from homelab_api import names
+from homelab_api.core import Lease
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
+from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition, Namespace
+from homelab_autoscaler.cli.connection import cluster_config
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
+from homelab_autoscaler.runtime.client.transport import Transport
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.snapshot import PoolSnapshot, read_pool_snapshot
+from homelab_autoscaler.web.access import DASHBOARD
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.chaos import LEASE_FLAGS, ManagerKiller
+from kube_sandbox.net import free_port
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from rich.console import RenderableType
+
+    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_simulation.demo.processes import ChildProcesses
+    from homelab_simulation.demo.screen import Screen
+
+START_TIMEOUT: Final = 30.0
+"""Seconds allowed for a process to start. The time factor does not apply, because it cannot speed up Python."""
+TIMEOUT_MARGIN: Final = 30.0
+"""Seconds added to every scaled timeout, to allow for a busy computer."""
+_POLL_INTERVAL: Final = 0.2
+"""Seconds between snapshots of the pool. This looks smooth and leaves CPU time for the other processes."""
+_EXTRA_SECONDS_PER_KILL: Final = 8.0
+"""Seconds added to every timeout per manager kill, for the Lease to expire and the manager to restart."""
+_POWER_OPERATION_SECONDS: Final = 80.0
+"""Unscaled seconds that machines spend booting or shutting down in a run without kills."""
+_TRANSITIONAL_PHASES: Final = (SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)
+OPERATOR_NAMESPACE: Final = names.DEFAULT_NAMESPACE
+LEASE_NAME: Final = "homelab-autoscaler"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScenarioOptions:
+    """Options that all scenarios share.
+
+    Attributes:
+        time_factor: All delays of the operator and the simulation are divided by this.
+        kills: How many times to kill the manager during the scenario.
+        seed: The random seed for the kill times, or None to pick one.
+        metrics_address: The address on which the manager serves `/metrics`. Empty disables it.
+    """
+
+    time_factor: float = 20.0
+    kills: int = 0
+    seed: int | None = None
+    metrics_address: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class SandboxEndpoints:
+    """The URLs and file paths of a running sandbox, as read from its `sandbox.json`."""
+
+    kubeconfig: str
+    server: str
+    bmc: str
+    writes: str
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioResult:
+    """The result of a scenario, for the summary.
+
+    Attributes:
+        leading_after: Seconds from the manager's start until it became the leader.
+        manager_peak_mib: The manager's peak resident memory.
+        web_url: The URL of the manager's web UI.
+    """
+
+    endpoints: SandboxEndpoints
+    snapshot: PoolSnapshot
+    leading_after: float
+    manager_peak_mib: float
+    web_url: str
+
+
+class Scenario(ABC):
+    """A demo scenario. Each step waits for its effect, and fails with a description of what is missing on timeout."""
+
+    def __init__(
+        self,
+        options: ScenarioOptions,
+        directory: Path,
+        children: ChildProcesses,
+        screen: Screen,
+        *,
+        machines: Sequence[JsonObject],
+        manager_flags: Sequence[str],
+    ) -> None:
+        """Create the scenario without starting anything.
+
+        Args:
+            options: The scenario's options.
+            directory: An existing directory for logs, the kubeconfig and certificates.
+            children: Starts the processes.
+            screen: Displays the progress.
+            machines: The simulated machines, in the format of `homelab-autoscaler sandbox --machines`.
+            manager_flags: Additional flags for the manager.
+        """
+        self._options = options
+        self._directory = directory
+        self._children = children
+        self._screen = screen
+        self._machines = machines
+        self._manager_flags = manager_flags
+        self._settings = Settings().scaled(options.time_factor)
+        self._clock = ServerClock()
+        self._snapshot = PoolSnapshot()
+        self._steps_done = False
+
+    @abstractmethod
+    def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        """Run the scenario's steps, starting from a cluster that has only the CRDs and the manager."""
+
+    @abstractmethod
+    def report(self, outcome: ScenarioResult) -> RenderableType:
+        """Return the summary to print at the end."""
+
+    @abstractmethod
+    def commands(self, outcome: ScenarioResult) -> Sequence[str]:
+        """Return shell commands to suggest when `--keep` leaves everything running."""
+
+    def run(self) -> ScenarioResult:
+        """Start the control plane and the manager, then run the scenario's steps.
+
+        Raises:
+            CommandError: A process failed, or a step timed out.
+        """
+        endpoints = self._start_control_plane()
+        config = cluster_config(endpoints.kubeconfig)
+        transport = Transport(config, self._clock, user_agent="demo", on_date=self._clock.observe_date)
+        client = Client(config, self._clock, transport=transport)
+        try:
+            self._apply_crds(client)
+            address = f"127.0.0.1:{free_port()}"
+            leading_after = self._start_manager(client, endpoints, address)
+            web_url = f"http://{address}{DASHBOARD}"
+            self._screen.info(f"in a browser: {web_url}")
+            self.run_steps(client, endpoints)
+            manager = self._children.named("manager")
+            return ScenarioResult(
+                endpoints, self._refresh_snapshot(client), leading_after, peak_memory(manager.pid), web_url
+            )
+        finally:
+            client.close()
+
+    def _manager_killer(self, client: Client) -> ManagerKiller:
+        return ManagerKiller(
+            self._children,
+            self._screen,
+            lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
+            lambda: self._steps_done or any(slot.status.phase in _TRANSITIONAL_PHASES for slot in self._snapshot.slots),
+            kills=self._options.kills,
+            length=_POWER_OPERATION_SECONDS / self._options.time_factor,
+            seed=self._options.seed,
+        )
+
+    def _start_control_plane(self) -> SandboxEndpoints:
+        self._screen.step("Start the embedded control plane")
+        endpoints_file = self._directory / "sandbox.json"
+        machines = self._directory / "machines.yaml"
+        machines.write_text(json.dumps(self._machines), encoding="utf-8")
+        self._children.start(
+            "control plane",
+            [
+                "sandbox",
+                f"--data-dir={self._directory}",
+                f"--machines={machines}",
+                f"--time-factor={self._options.time_factor:g}",
+            ],
+        )
+        self._wait(endpoints_file.exists, "the control plane did not start", START_TIMEOUT)
+        published = json.loads(endpoints_file.read_text(encoding="utf-8"))
+        endpoints = SandboxEndpoints(
+            published["kubeconfig"], published["server"], published["bmc"], published["writes"]
+        )
+        self._screen.info(f"in another terminal: export KUBECONFIG={endpoints.kubeconfig}")
+        return endpoints
+
+    def _apply_crds(self, client: Client) -> None:
+        from homelab_api.crd import definitions  # noqa: PLC0415 - slow, so imported after the control plane starts
+
+        self._screen.step("Apply the CustomResourceDefinitions")
+        for body in definitions():
+            client.create_json(CustomResourceDefinition, body, None)
+        self._wait(
+            lambda: all(crd.established for crd in client.list(CustomResourceDefinition).items),
+            "the CustomResourceDefinitions were not established",
+            START_TIMEOUT,
+        )
+
+    def _start_manager(self, client: Client, endpoints: SandboxEndpoints, web_address: str) -> float:
+        self._screen.step("Start the manager, a process of its own that speaks HTTP to the control plane")
+        body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OPERATOR_NAMESPACE}}
+        client.create_json(Namespace, body, None)
+        child = self._children.start(
+            "manager",
+            [
+                "manager",
+                f"--kubeconfig={endpoints.kubeconfig}",
+                f"--namespace={pool.NAMESPACE}",
+                f"--own-namespace={OPERATOR_NAMESPACE}",
+                f"--lease-name={LEASE_NAME}",
+                "--health-address=",
+                f"--page-address={web_address}",
+                f"--metrics-address={self._options.metrics_address}",
+                f"--time-factor={self._options.time_factor:g}",
+                *self._manager_flags,
+                *(LEASE_FLAGS if self._options.kills else ()),
+            ],
+            revive=self._options.kills > 0,
+        )
+        lease = self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "no manager took the lead")
+        leading_after = lease.spec.acquire_time.timestamp() - child.started_at if lease.spec.acquire_time else 0.0
+        self._screen.info(f"it leads {leading_after:.1f} s after its start")
+        return leading_after
+
+    def _finish_kills(self, client: Client, killer: ManagerKiller, claims: int) -> None:
+        """Wait for the remaining kills, and check that no machine powers on and no claim reappears."""
+        self._screen.step("Nothing is left to do; the rest of the kills must not change that")
+        self._steps_done = True
+        self._wait(lambda: killer.done, "not all kills were made", START_TIMEOUT)
+        self._display_for(client, 2 * self._settings.off_settle)
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: is_scaled_to_zero(snapshot, claims),
+            "a machine or a claim came back",
+            START_TIMEOUT,
+        )
+
+    def _refresh_snapshot(self, client: Client) -> PoolSnapshot:
+        self._snapshot = read_pool_snapshot(client, pool.NAMESPACE, self._clock)
+        self._screen.show(self._snapshot)
+        return self._snapshot
+
+    def _wait_for_snapshot(
+        self, client: Client, condition: Callable[[PoolSnapshot], bool], failure_message: str, seconds: float
+    ) -> None:
+        self._wait(lambda: condition(self._refresh_snapshot(client)), failure_message, seconds)
+
+    def _wait_for_object(self, client: Client, kind: type[Any], name: str, namespace: str, failure_message: str) -> Any:
+        fetched: list[KubeObject] = []
+
+        def exists() -> bool:
+            try:
+                fetched.append(client.get(kind, name, namespace))
+            except NotFoundError:
+                return False
+            return True
+
+        self._wait(exists, failure_message, START_TIMEOUT)
+        return fetched[0]
+
+    def _display_for(self, client: Client, seconds: float) -> None:
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            self._children.check()
+            self._refresh_snapshot(client)
+            time.sleep(_POLL_INTERVAL)
+
+    def _wait(self, condition: Callable[[], bool], failure_message: str, seconds: float) -> None:
+        seconds += self._options.kills * _EXTRA_SECONDS_PER_KILL
+        deadline = time.monotonic() + seconds
+        while True:
+            self._children.check()
+            try:
+                if condition():
+                    return
+            except ApiError as error:
+                raise CommandError(f"{failure_message}: {error}") from error
+            if time.monotonic() > deadline:
+                raise CommandError(f"{failure_message} within {seconds:.0f} s. Logs are in {self._directory}")
+            time.sleep(_POLL_INTERVAL)
+
+
+def is_scaled_to_zero(snapshot: PoolSnapshot, claims: int) -> bool:
+    """Return whether all machines are off, their nodes are gone, and at least `claims` claims have completed.
+
+    A released claim is deleted when it ends, so completed claims are counted from each slot's `lastClaim`.
+    """
+    machines = {slot.spec.kubernetes_node_name for slot in snapshot.slots}
+    last_claims = [slot.status.last_claim for slot in snapshot.slots if slot.status.last_claim]
+    return (
+        not snapshot.claims
+        and len(last_claims) >= claims  # On a busy computer the autoscaler may request an extra machine.
+        and all(last_claim.phase is ClaimPhase.COMPLETED for last_claim in last_claims)
+        and all(
+            slot.status.phase is SlotPhase.OFF and slot.status.power_state is PowerState.OFF for slot in snapshot.slots
+        )
+        and not any(node.name in machines for node in snapshot.nodes)
+    )
+
+
+def peak_memory(pid: int) -> float:
+    """Return a process's peak resident memory in MiB, or 0 if /proc does not provide it."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text(encoding="ascii")
+        peak = next(line for line in status.splitlines() if line.startswith("VmHWM:"))
+    except (OSError, StopIteration):
+        return 0.0
+    return int(peak.split()[1]) / 1024

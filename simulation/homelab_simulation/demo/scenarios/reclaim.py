@@ -1,0 +1,244 @@
+"""The reclaim demo scenario. The owner of a workstation starts a game and gets the machine back immediately.
+
+The machine is simulated. The game and the agent that detects it are real local processes, which stand in for the ones
+on the workstation.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from typing import TYPE_CHECKING, Final
+
+from rich.box import SIMPLE_HEAD
+from rich.console import Group as Lines
+from rich.table import Table
+from rich.text import Text
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, Secret
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
+from homelab_autoscaler.cli.builtin_kinds import Namespace
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.reclaim.config_map import POLL_INTERVAL_MS, config_map_name
+from homelab_simulation.demo import pool, workstation
+from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
+from homelab_simulation.demo.scenarios.base import START_TIMEOUT, TIMEOUT_MARGIN, Scenario, ScenarioOptions
+from homelab_simulation.demo.summary import fetch, power_commands_section
+from kube_sandbox.net import free_port
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from pathlib import Path
+
+    from rich.console import RenderableType
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+    from homelab_simulation.demo.processes import ChildProcesses
+    from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioResult
+    from homelab_simulation.demo.screen import Screen
+
+GAME: Final = "space-battle"
+PODS: Final = 6
+_MACHINE_ID: Final = "5ba7e5ba7e5ba7e5ba7e5ba7e5ba7e00"
+_WORK_SECONDS: Final = 40.0
+_GAME_SECONDS: Final = 80.0
+"""How long the demo shows the workload and the game, in seconds before applying the time factor."""
+_BAR_WIDTH: Final = 20
+"""The width of the longest bar, in characters."""
+_STEP_DESCRIPTIONS: Final = {
+    ReclaimStep.REQUESTED: "the agent asks: no power command follows",
+    ReclaimStep.RECLAIMED: "the manager holds it for its owner",
+    ReclaimStep.CORDONED: "its node is closed to new pods",
+    ReclaimStep.PODS_DELETED: f"all {PODS} pods are told to end",
+    ReclaimStep.SCHEDULE_DISABLED: "its schedule is switched off",
+    ReclaimStep.PODS_GONE: "the last pod has ended",
+}
+
+
+class ReclaimScenario(Scenario):
+    """Reclaims a workstation when a game starts, and returns it to the cluster afterwards."""
+
+    def __init__(self, options: ScenarioOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
+        super().__init__(
+            options,
+            directory,
+            children,
+            screen,
+            machines=[{**machine, "machineID": _MACHINE_ID} for machine in pool.machines([workstation.NAME])],
+            manager_flags=("--grpc-address=",),  # This scenario has no autoscaler.
+        )
+        self._game = directory / GAME
+        self._step_delays: dict[ReclaimStep, float] = {}
+
+    def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        """Run a workload, reclaim and return the machine, and check that no power command was sent."""
+        self._start_workload(client, endpoints)
+        self._start_agent(client, endpoints)
+        ledger_before = fetch(f"{endpoints.bmc}/ledger")
+        self._reclaim(client)
+        self._return_machine(client, endpoints)
+        if fetch(f"{endpoints.bmc}/ledger") != ledger_before:
+            raise CommandError("a power command was sent to a machine that its owner had asked for")
+        self._screen.step(f"It serves again, and was on all the time: {PODS} pods run on it")
+
+    def report(self, outcome: ScenarioResult) -> RenderableType:
+        """Return a chart of the reclaim's steps and the power ledger."""
+        return Lines(
+            Text.assemble(("From the start of the game", "bold"), ("  real time, by the API server's log", "dim")),
+            _steps_table(self._step_delays),
+            power_commands_section(outcome.endpoints),
+        )
+
+    def commands(self, outcome: ScenarioResult) -> Sequence[str]:
+        """Return commands for repeating and inspecting a reclaim."""
+        del outcome
+        return (
+            f"sh {self._game}     # play again; Ctrl-C ends the game",
+            "kubectl get nodereclaims -o wide",
+            f"homelab-autoscaler explain {workstation.NAME}",
+            f"homelab-autoscaler return {workstation.NAME}",
+        )
+
+    def _start_workload(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        self._screen.step(f"Declare a workstation that serves until its owner starts {GAME}, and work for it")
+        body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": names.AGENT_NAMESPACE}}
+        client.create_json(Namespace, body, None)
+        client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
+        client.create_json(Group, workstation.group(), pool.NAMESPACE)
+        client.create_json(Node, workstation.slot(endpoints.bmc), pool.NAMESPACE)
+        client.create_json(ScheduledMachine, workstation.always_on_schedule(str(self._game)), pool.NAMESPACE)
+        client.create_json(workstation.Deployment, workstation.workload(PODS), pool.NAMESPACE)
+        self._wait_for_snapshot(
+            client,
+            _is_workload_running,
+            "the workstation did not come to serve",
+            self._settings.boot_budget + TIMEOUT_MARGIN,
+        )
+        self._screen.step(f"The workstation serves: {PODS} pods run on it, and its owner is out")
+
+    def _start_agent(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        """Start the agent, as its DaemonSet would on a node that the manager has labeled."""
+        self._wait_for_object(
+            client,
+            ConfigMap,
+            config_map_name(workstation.NAME),
+            names.AGENT_NAMESPACE,
+            "the manager did not say what to look for",
+        )
+        machine_id_file = self._directory / "machine-id"
+        machine_id_file.write_text(_MACHINE_ID, encoding="ascii")
+        port = free_port()
+        self._children.start(
+            "agent",
+            [
+                "agent",
+                f"--kubeconfig={endpoints.kubeconfig}",
+                f"--node-name={workstation.NAME}",
+                f"--namespace={names.AGENT_NAMESPACE}",
+                f"--machine-id-path={machine_id_file}",
+                f"--metrics-address=127.0.0.1:{port}",
+                "--match-pods",  # The demo itself may run in a pod.
+            ],
+        )
+        self._screen.step("The agent looks out for the owner, a process of its own")
+        self._wait(lambda: _detection_source(port) is not None, "the agent sees no processes", START_TIMEOUT)
+        self._screen.info(describe_detection(_detection_source(port) or ""))
+        self._display_for(client, _WORK_SECONDS / self._options.time_factor)
+
+    def _reclaim(self, client: Client) -> None:
+        self._game.write_text("#!/bin/sh\n# All that counts is that a program of this name runs.\nsleep 86400\n")
+        revision = client.list(Group, pool.NAMESPACE).resource_version
+        game = self._children.run("game", ["sh", str(self._game)])
+        self._screen.step(f"The owner is back, and starts {GAME}: process {game.pid} of this computer")
+
+        def is_cleared() -> bool:
+            reply = client.transport.request("GET", f"/sandbox/writes?since={revision}")
+            for step, at in reclaim_step_times(json.loads(reply.body)["writes"]).items():
+                if step not in self._step_delays:
+                    self._step_delays[step] = at - game.started_at
+                    self._screen.info(f"{self._step_delays[step] * 1000:6.0f} ms  {_STEP_DESCRIPTIONS[step]}")
+            return ReclaimStep.PODS_GONE in self._step_delays
+
+        self._wait(is_cleared, "the workstation was not cleared", TIMEOUT_MARGIN)
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: _slot_phase(snapshot) is SlotPhase.RECLAIMED,
+            "its slot does not say so",
+            TIMEOUT_MARGIN,
+        )
+        self._wait(lambda: _is_reclaimed(client), "the workstation was not handed over", TIMEOUT_MARGIN)
+        self._screen.step("The machine is its owner's: it stays on, nobody touches the game, and the work waits")
+        self._display_for(client, _GAME_SECONDS / self._options.time_factor)
+
+    def _return_machine(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        self._children.stop_named("game")
+        self._screen.step("The game is over. The machine is still its owner's, who now gives it back")
+        command = ["return", workstation.NAME]
+        self._screen.info(f"$ homelab-autoscaler {' '.join(command)}")
+        result = subprocess.run(  # noqa: S603 - runs this project's CLI
+            [sys.executable, "-m", "homelab_autoscaler.cli", *command, f"--kubeconfig={endpoints.kubeconfig}"],
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        if result.returncode:
+            raise CommandError(f"the workstation cannot be returned: {result.stderr}")
+        self._screen.info(result.stdout.strip())
+        self._wait_for_snapshot(
+            client,
+            _is_workload_running,
+            "the workstation does not serve again",
+            self._settings.boot_budget + TIMEOUT_MARGIN,
+        )
+
+
+def describe_detection(source: str) -> str:
+    """Return a sentence that explains how the agent detects processes on this host.
+
+    Args:
+        source: `events` or `polling`, as reported by the agent's metrics.
+    """
+    if source == "events":
+        return "it sleeps: the kernel tells it of each program that starts"
+    return f"the kernel tells this user of no programs: it looks at all processes every {POLL_INTERVAL_MS} ms"
+
+
+def _detection_source(port: int) -> str | None:
+    """Return the agent's detection method from its metrics, or None if it is not detecting yet."""
+    try:
+        lines = fetch(f"http://127.0.0.1:{port}/metrics").splitlines()
+    except OSError:  # The agent is still starting.
+        return None
+    return next(
+        (source for source in ("events", "polling") if f'homelab_agent_source{{source="{source}"}} 1' in lines),
+        None,
+    )
+
+
+def _steps_table(delays: Mapping[ReclaimStep, float]) -> Table:
+    table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
+    table.add_column("AFTER", justify="right", no_wrap=True)
+    table.add_column("", no_wrap=True)
+    table.add_column("STEP")
+    longest = max(delays.values())
+    for step, delay in delays.items():
+        bar = "█" * max(1, round(delay / longest * _BAR_WIDTH))
+        table.add_row(f"{delay * 1000:.0f} ms", Text(bar, style="magenta"), _STEP_DESCRIPTIONS[step])
+    return table
+
+
+def _is_reclaimed(client: Client) -> bool:
+    return client.get(NodeReclaim, workstation.NAME, pool.NAMESPACE).status.phase is ReclaimPhase.HELD
+
+
+def _slot_phase(snapshot: PoolSnapshot) -> SlotPhase | None:
+    return snapshot.slots[0].status.phase
+
+
+def _is_workload_running(snapshot: PoolSnapshot) -> bool:
+    running = [pod for pod in snapshot.pods if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
+    return _slot_phase(snapshot) is SlotPhase.READY and len(running) == PODS

@@ -1,0 +1,214 @@
+"""The schedule demo scenario. A workstation joins the cluster in the evening and is off again in the morning.
+
+Schedule windows follow the API server's wall clock, and the night lasts twelve hours, so the demo moves that clock
+forward. All processes keep running and learn the new time from the API server's next response.
+"""
+
+from __future__ import annotations
+
+import json
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from rich.console import Group as Lines
+from rich.text import Text
+
+from homelab_api.core import Secret
+from homelab_api.fivespot.v1alpha1 import MachinePhase, MachineReason, ScheduledMachine
+from homelab_api.meta import parse_duration
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, SlotPhase
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
+from homelab_autoscaler.cli.output.times import describe_next_change
+from homelab_autoscaler.runtime.recorder.model import CoreEvent
+from homelab_autoscaler.schedule.parser import parse_schedule
+from homelab_simulation.demo import pool, workstation
+from homelab_simulation.demo.scenarios.base import (
+    START_TIMEOUT,
+    TIMEOUT_MARGIN,
+    Scenario,
+    ScenarioOptions,
+    is_scaled_to_zero,
+)
+from homelab_simulation.demo.summary import power_commands_section
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+    from pathlib import Path
+
+    from rich.console import RenderableType
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+    from homelab_simulation.demo.processes import ChildProcesses
+    from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioResult
+    from homelab_simulation.demo.screen import Screen
+
+_CLOCK_LEAD: Final = timedelta(seconds=3)
+"""The clock is set this long before an event, so that every process learns the new time first."""
+_WARNING_PERIOD: Final = timedelta(minutes=10)
+_WORK_SECONDS: Final = 40.0
+"""How long the demo shows the workload, in seconds before applying the time factor."""
+
+
+class ScheduleScenario(Scenario):
+    """Powers a workstation on and off according to a nightly schedule."""
+
+    def __init__(self, options: ScenarioOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
+        super().__init__(
+            options,
+            directory,
+            children,
+            screen,
+            machines=pool.machines([workstation.NAME]),
+            manager_flags=("--grpc-address=",),  # This scenario has no autoscaler.
+        )
+
+    def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
+        """Create the schedule, then open and close its window."""
+        opens = workstation.next_window_start(self._clock.now())
+        self._create_objects(client, endpoints, opens)
+        with self._manager_killer(client) as killer:
+            self._open_window(client, opens)
+            self._close_window(client, opens + workstation.WINDOW_LENGTH)
+            if self._options.kills:
+                self._finish_kills(client, killer, 1)
+
+    def report(self, outcome: ScenarioResult) -> RenderableType:
+        """Return the power ledger and a chart of the weekly schedule."""
+        machine = _schedule(outcome.snapshot)
+        calendar, now = parse_schedule(machine.spec.schedule), outcome.snapshot.at
+        return Lines(
+            power_commands_section(outcome.endpoints, workstation.ZONE),
+            Text.assemble(("The week of the workstation", "bold"), (f"  by the clocks of {calendar.zone}\n", "dim")),
+            ScheduleChart(calendar, now),
+            Text(f"\nNow: {describe_next_change(calendar, now, None, now)}."),
+        )
+
+    def commands(self, outcome: ScenarioResult) -> Sequence[str]:
+        """Return commands for exploring the schedule."""
+        today = outcome.snapshot.at.astimezone(workstation.ZONE)
+        evening = today.replace(hour=workstation.WINDOW_START_HOUR, minute=0, second=0, microsecond=0) - _CLOCK_LEAD
+        return (
+            "kubectl get scheduledmachines -o wide",
+            f"homelab-autoscaler schedule {workstation.NAME} --extend 2h   # have it now, for two hours",
+            f"homelab-autoscaler explain {workstation.NAME}",
+            f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {outcome.endpoints.server}/sandbox/clock   # the next evening',
+        )
+
+    def _create_objects(self, client: Client, endpoints: SandboxEndpoints, opens: datetime) -> None:
+        self._set_cluster_clock(
+            client, opens - timedelta(minutes=15), "Windows go by the cluster's clocks. They are put to"
+        )
+        self._screen.step("Declare a workstation that serves from 19:00 to 07:00, and work that needs a machine")
+        client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
+        client.create_json(Group, workstation.group(), pool.NAMESPACE)
+        client.create_json(Node, workstation.slot(endpoints.bmc), pool.NAMESPACE)
+        scheduled_machine = workstation.nightly_schedule(opens.date(), self._options.time_factor)
+        client.create_json(ScheduledMachine, scheduled_machine, pool.NAMESPACE)
+        client.create_json(workstation.Deployment, workstation.workload(), pool.NAMESPACE)
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: (
+                _schedule_phase(snapshot) is MachinePhase.INACTIVE and snapshot.slots[0].status.phase is SlotPhase.OFF
+            ),
+            "the workstation was not observed off",
+            START_TIMEOUT,
+        )
+
+    def _open_window(self, client: Client, opens: datetime) -> None:
+        self._set_cluster_clock(
+            client, opens - _CLOCK_LEAD, "It is off, and the work waits. The clocks are put forward to"
+        )
+        self._wait_for_snapshot(
+            client, lambda snapshot: bool(snapshot.claims), "the window did not open", START_TIMEOUT
+        )
+        self._step_at(opens, "The window opens: a claim, a startup Job, the machine boots")
+        timeout = self._settings.boot_budget + TIMEOUT_MARGIN
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: any(claim.phase is ClaimPhase.READY for claim in snapshot.claims),
+            "the workstation did not join",
+            timeout,
+        )
+        self._wait_for_snapshot(client, _is_workload_running, "the pod did not run", timeout)
+        self._step_at(self._clock.now(), "The workstation has joined the cluster, and the work runs on it")
+        self._display_for(client, _WORK_SECONDS / self._options.time_factor)
+
+    def _close_window(self, client: Client, closes: datetime) -> None:
+        self._set_cluster_clock(
+            client,
+            closes - _WARNING_PERIOD - _CLOCK_LEAD,
+            "Nothing changes until the morning. The clocks are put forward to",
+        )
+        self._wait(
+            lambda: bool(self._closing_warnings(client)), "nobody was told that the window closes", START_TIMEOUT
+        )
+        self._step_at(
+            closes - _WARNING_PERIOD, f"Ten minutes' notice, as an event: {self._closing_warnings(client)[0]}"
+        )
+        self._set_cluster_clock(client, closes - _CLOCK_LEAD, "The clocks are put forward to")
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: _schedule_phase(snapshot) is MachinePhase.SHUTTING_DOWN,
+            "the window did not close",
+            TIMEOUT_MARGIN,
+        )
+        grace = _schedule(self._snapshot).spec.graceful_shutdown_timeout
+        self._step_at(closes, f"The window closes. Work has {grace} to end by itself")
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: not any(claim.wants_machine for claim in snapshot.claims),
+            "the grace did not end",
+            parse_duration(grace).total_seconds() + TIMEOUT_MARGIN,
+        )
+        self._step_at(self._clock.now(), "The grace is over: cordon, drain, shutdown Job")
+        settings = self._settings
+        timeout = (
+            settings.job_timeout
+            + settings.off_settle
+            + settings.lease_silence
+            + settings.detach_wait
+            + settings.finalizer_poll
+        )
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: is_scaled_to_zero(snapshot, 1) and _is_workload_pending(snapshot),
+            "the workstation did not go off",
+            timeout + TIMEOUT_MARGIN,
+        )
+        self._step_at(self._clock.now(), "The workstation is off, for its owner; the work waits for the evening")
+
+    def _closing_warnings(self, client: Client) -> list[str]:
+        events = client.list(CoreEvent, pool.NAMESPACE).items
+        return [event.message for event in events if event.reason == MachineReason.WINDOW_CLOSES]
+
+    def _set_cluster_clock(self, client: Client, when: datetime, message: str) -> None:
+        """Set the cluster's clock and display the new time."""
+        self._screen.step(f"{message} {when.astimezone(workstation.ZONE):%a %-d %b, %H:%M:%S}")
+        body = json.dumps({"now": when.isoformat()}).encode()
+        reply = client.transport.request("POST", "/sandbox/clock", body=body)
+        if reply.status != 200:
+            raise CommandError(f"the cluster's clocks cannot be set: {reply.body.decode()}")
+
+    def _step_at(self, when: datetime, text: str) -> None:
+        self._screen.step(f"{when.astimezone(workstation.ZONE):%H:%M}  {text}")
+
+
+def _schedule(snapshot: PoolSnapshot) -> ScheduledMachine:
+    return snapshot.schedules[0]
+
+
+def _schedule_phase(snapshot: PoolSnapshot) -> MachinePhase | None:
+    return _schedule(snapshot).status.phase
+
+
+def _is_workload_running(snapshot: PoolSnapshot) -> bool:
+    return any(pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME for pod in snapshot.pods)
+
+
+def _is_workload_pending(snapshot: PoolSnapshot) -> bool:
+    return any(
+        pod.metadata.labels.get("app") == workstation.WORKLOAD_NAME and not pod.spec.node_name for pod in snapshot.pods
+    )

@@ -1,0 +1,190 @@
+"""Runs the commands and recipes in docs/power against test devices."""
+
+import base64
+import json
+import os
+import shlex
+import subprocess
+
+import pytest
+import yaml
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from devices.http import PASSWORD, Redfish, ShellyGen1, Tasmota
+from devices.ipmi import IpmiBmc
+from devices.mqtt import TOPIC, MqttPlug
+from devices.openssh import OpenSshMachine
+from devices.snmp import Pdu
+from devices.sushy import SushyBmc
+from devices.talos import TalosMachine
+from doc_snippets import documented_commands, documented_manifest
+from installed.cluster import kubectl
+
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.drivers import talos
+from homelab_autoscaler.power.request import Action
+
+pytestmark = pytest.mark.partners
+
+
+def run_documented(line, replacements):
+    """Run a documented command with its example values replaced, and return its output."""
+    for example, actual in replacements.items():
+        assert example in line
+        line = line.replace(example, actual)
+    environment = {**os.environ, "no_proxy": "*"}
+    done = subprocess.run(
+        ["bash", "-c", line], capture_output=True, text=True, timeout=60, env=environment, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_documented_ipmitool_command_reads_the_power_state(tmp_path):
+    with IpmiBmc(tmp_path) as bmc:
+        replacements = {
+            "10.0.0.22": f"127.0.0.1 -p {bmc.port} -C 3",
+            "autoscaler -a": f"operator -P {bmc.secrets['password']}",
+        }
+        assert "Power is off" in run_documented(*documented_commands("power/ipmi.md", "ipmitool"), replacements)
+
+
+def test_documented_mosquitto_command_shows_the_plug_state(runner, tmp_path):
+    with MqttPlug(tmp_path) as plug:
+        runner.switch(plug, Action.ON)
+        replacements = {"10.0.0.5": f"127.0.0.1 -p {plug.port} -C 1", "change-me": plug.secrets["password"]}
+        assert '"ON"' in run_documented(
+            *documented_commands("power/mqtt.md", "mosquitto_sub"), {**replacements, "zigbee2mqtt/desk-5": TOPIC}
+        )
+
+
+def test_documented_curl_commands_identify_the_plugs(tmp_path):
+    first, second = documented_commands("power/plug.md", "curl")
+    with ShellyGen1(tmp_path) as shelly, Tasmota(tmp_path) as tasmota:
+        assert "SHPLG" in run_documented(first, {"http://10.0.0.41": shelly.address})
+        replacements = {"http://10.0.0.42": tasmota.address, "?": f"?user=admin&password={PASSWORD}&"}
+        assert "ENERGY" in run_documented(second, replacements)
+
+
+def test_documented_snmpget_command_reads_the_outlet(tmp_path):
+    with Pdu(tmp_path) as pdu:
+        replacements = dict(zip(("autoscaler", "change-me-1", "change-me-2"), pdu.user.values(), strict=True))
+        replacements["10.0.0.51"] = f"127.0.0.1:{pdu.port}"
+        assert "INTEGER: 2" in run_documented(*documented_commands("power/snmp.md", "snmpget"), replacements)
+
+
+def test_documented_talosctl_commands_create_working_credentials(tmp_path, monkeypatch):
+    new, version = documented_commands("power/talos.md", "talosctl")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("TALOSCONFIG", "admin.yaml")
+    with TalosMachine(tmp_path) as machine:
+        (tmp_path / "admin.yaml").write_text(machine.talosconfig())
+        run_documented(new, {})
+        assert "Server:" in run_documented(version, {"10.0.0.10": f"127.0.0.1:{machine.port}"})
+        assert machine.requested_nodes
+
+
+def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(runner, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    run_documented("talosctl gen config lab https://127.0.0.1:6443", {})
+    login = yaml.safe_load((tmp_path / "talosconfig").read_text())["contexts"]["lab"]
+    fields = {"ca.crt": "ca", "tls.crt": "crt", "tls.key": "key"}
+    secret = {key: base64.b64decode(login[field]).decode() for key, field in fields.items()}
+    ca = next(yaml.safe_load_all((tmp_path / "controlplane.yaml").read_text()))["machine"]["ca"]
+    authority = (
+        x509.load_pem_x509_certificate(base64.b64decode(ca["crt"])),
+        load_pem_private_key(base64.b64decode(ca["key"]).replace(b"ED25519 PRIVATE", b"PRIVATE"), None),
+    )
+    with TalosMachine(tmp_path, authority) as machine:
+        assert machine.secrets["tls.key"].splitlines()[0] == secret["tls.key"].splitlines()[0]
+        monkeypatch.setattr(talos, "_PORT", machine.port)
+        assert runner.switch(machine, Action.OFF, secret) is ExitCode.DONE, runner.messages
+        assert machine.commands() == ["off"]
+
+
+def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, tmp_path, control_plane):
+    with SushyBmc(tmp_path) as bmc:
+        here = f"127.0.0.1:{bmc.port}"
+        printed = run_documented(*documented_commands("power/redfish.md", "openssl"), {"10.0.0.21:443": here})
+        assert run_documented(*documented_commands("power/proxmox.md", "openssl"), {"10.0.0.11:8006": here}) == printed
+        pin = printed.strip().partition("=")[2].replace(":", "")
+        assert runner.switch(bmc, Action.QUERY, caSecretName=None, certificateSha256=pin) is ExitCode.DONE, (
+            runner.messages
+        )
+        # No container runs here. kubectl generates the pod, and the local curl runs with the pod's arguments.
+        (line,) = documented_commands("power/redfish.md", "kubectl")
+        pod = kubectl(
+            *shlex.split(line.replace("--rm -it", "--dry-run=client -o json"))[1:],
+            kubeconfig=str(control_plane.kubeconfig),
+        ).stdout
+        (container,) = json.loads(pod)["spec"]["containers"]
+        replacements = {"10.0.0.21": here, "autoscaler": f"admin:{bmc.secrets['password']}"}
+        assert "Members" in run_documented(shlex.join(["curl", *container["args"]]), replacements)
+
+
+@pytest.fixture
+def host(tmp_path):
+    """An SSH host that runs commands against fake `virsh` and `etherwake` tools, which record their calls."""
+    with OpenSshMachine(tmp_path) as machine:
+        (tmp_path / "state").write_text("shut off\n")
+        (tmp_path / "off.sh").write_text(
+            """#!/bin/sh
+            cd "$(dirname "$0")"
+            sleep() { :; }
+            etherwake() { echo "$3" >> ledger; }
+            virsh() {
+              case "$1 $(cat state)" in
+                domstate*) cat state ;;
+                "start shut off") echo running > state; echo on >> ledger ;;
+                "shutdown running") echo shut off > state; echo off >> ledger ;;
+                *) return 1 ;;
+              esac
+            }
+            eval "$SSH_ORIGINAL_COMMAND"
+            """
+        )
+        yield machine
+
+
+def run_recipe(runner, host, slot, side, action):
+    documented = documented_manifest("power/ssh.md", slot)["spec"]["power"][side]["ssh"]
+    assert runner.switch(host, action, **{**documented, **host.settings()}) is ExitCode.DONE, runner.messages
+
+
+def test_documented_ssh_command_logs_in(host, tmp_path):
+    trust = f"-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -p {host.port}"
+    run_documented(
+        *documented_commands("power/ssh.md", "ssh"),
+        {"key": f"{tmp_path}/user", "autoscaler@10.0.0.32": f"{trust} 127.0.0.1"},
+    )
+
+
+def test_libvirt_recipe_is_idempotent(runner, host):
+    for side, action in [("startup", Action.ON)] * 2 + [("shutdown", Action.OFF)] * 2:
+        run_recipe(runner, host, "vm-1", side, action)
+    assert host.commands() == ["on", "off"]
+
+
+def test_router_recipe_sends_a_wake_packet(runner, host):
+    run_recipe(runner, host, "desk-3", "startup", Action.ON)
+    assert host.commands() == ["52:54:00:12:34:56"]
+
+
+class PiKvm(Redfish):
+    path = "/redfish/v1/Systems/0"
+    resets = ("On", "ForceOff", "GracefulShutdown", "ForceRestart", "ForceOn", "PushPowerButton")
+
+
+class AmtConsole(Redfish):
+    path = "/redfish/v1/Systems/4c4c4544-0046-3510-8050-c2c04f365033"
+
+
+@pytest.mark.parametrize(("kind", "more"), [(PiKvm, {}), (AmtConsole, {"system": AmtConsole.path.rpartition("/")[2]})])
+def test_redfish_recipe_works_for_pikvm_and_amt(runner, tmp_path, kind, more):
+    documented = documented_manifest("power/redfish.md", "nuc-1")["spec"]["power"]["redfish"]
+    with kind(tmp_path) as device:
+        for action in (Action.ON, Action.OFF):
+            assert runner.switch(device, action, **{**documented, **device.settings(), **more}) is ExitCode.DONE, (
+                runner.messages
+            )
+        assert device.commands() == ["on", "off"]

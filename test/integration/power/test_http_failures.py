@@ -1,0 +1,56 @@
+"""Failures of HTTP devices, and a check of the Home Assistant simulator against recorded responses."""
+
+import json
+import threading
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
+from devices.sushy import SushyBmc
+
+from homelab_autoscaler.power import http_client
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.request import Action
+
+
+@pytest.mark.parametrize("kind", [Redfish, Proxmox, Shelly])
+def test_device_that_never_responds_times_out(runner, tmp_path, monkeypatch, kind):
+    monkeypatch.setattr(http_client, "_READ_TIMEOUT", 0.02)
+    release = threading.Event()
+    with kind(tmp_path) as device:
+        device.serve = lambda *_: release.wait(60)
+        code = runner.switch(device, Action.ON)
+        release.set()
+    assert (code, device.commands()) == (ExitCode.CONNECTION, []), runner.messages
+
+
+def test_bmc_without_a_free_session_is_retried(runner, tmp_path):
+    with Redfish(tmp_path) as bmc:
+        full = [(503, {"error": {"code": "Base.1.8.SessionLimitExceeded"}})] * 3
+        bmc.answer = lambda *asked: full.pop() if full else Redfish.answer(bmc, *asked)
+        assert (runner.switch(bmc, Action.ON), bmc.commands()) == (ExitCode.DONE, ["on"]), runner.messages
+
+
+@pytest.mark.slow
+def test_expired_certificate_is_named_in_the_message(runner, tmp_path):
+    with SushyBmc(tmp_path, age=timedelta(days=3)) as bmc:
+        assert runner.switch(bmc, Action.ON, {**bmc.secrets, "ca.crt": bmc.authority}) is ExitCode.CREDENTIALS
+    assert "expired" in runner.messages[-1]
+
+
+def is_subset(simulated, real):
+    return (
+        all(is_subset(value, real[key]) for key, value in simulated.items())
+        if isinstance(simulated, dict)
+        else simulated == real
+    )
+
+
+def test_home_assistant_simulator_matches_recorded_responses(tmp_path):
+    simulated = HomeAssistant(tmp_path)
+    for real in json.loads(Path(__file__).with_name("home-assistant-2024.3.3.json").read_text()):
+        status, response = simulated.answer(real["method"], real["path"], {}, real["body"])
+        assert status == real["status"]
+        # No driver reads the body of a service call's response.
+        assert real["method"] == "POST" or is_subset(response, real["answer"])

@@ -1,0 +1,89 @@
+"""A Job finishes even if its device accepts connections or packets and never responds."""
+
+import asyncio
+import socket
+
+import asyncssh
+import pytest
+from devices.ipmi import IpmiBmc
+from devices.mqtt import MqttPlug
+from devices.snmp import Pdu
+from devices.ssh import SshMachine
+from devices.talos import TalosMachine
+from pyghmi.ipmi.private import session
+
+from homelab_autoscaler.power import switching
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.drivers import mqtt, snmp, ssh, talos
+from homelab_autoscaler.power.request import Action
+
+SHORT_TIMEOUT = 0.05
+
+
+@pytest.fixture(autouse=True)
+def short_retries(monkeypatch):
+    """Shorten the time for which the initial read is retried."""
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0.5)
+
+
+@pytest.fixture
+def tcp_port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        yield listener.getsockname()[1]
+
+
+@pytest.fixture
+def udp_port():
+    with socket.socket(type=socket.SOCK_DGRAM) as listener:
+        listener.bind(("127.0.0.1", 0))
+        yield listener.getsockname()[1]
+        assert listener.recv(1, socket.MSG_DONTWAIT), "the driver sent no packet"
+
+
+def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, monkeypatch, udp_port):
+    monkeypatch.setattr(session, "initialtimeout", SHORT_TIMEOUT)
+    monkeypatch.setattr(session.Session, "maxtimeout", property(lambda _: 1, lambda *_: None), raising=False)
+    assert runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port) is ExitCode.CONNECTION, runner.messages
+
+
+@pytest.mark.parametrize("login", ["secrets", "user"], ids=["v2c", "v3"])
+def test_unresponsive_pdu_times_out(runner, tmp_path, monkeypatch, udp_port, login):
+    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", SHORT_TIMEOUT)
+    pdu = Pdu(tmp_path)
+    assert runner.switch(pdu, Action.ON, getattr(pdu, login), port=udp_port) is ExitCode.CONNECTION, runner.messages
+
+
+def test_unresponsive_mqtt_broker_times_out(runner, tmp_path, monkeypatch, tcp_port):
+    monkeypatch.setattr(mqtt, "_RESPONSE_TIMEOUT", SHORT_TIMEOUT)
+    assert runner.switch(MqttPlug(tmp_path), Action.ON, broker=f"mqtt://127.0.0.1:{tcp_port}") is ExitCode.CONNECTION, (
+        runner.messages
+    )
+
+
+def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tmp_path, monkeypatch, tcp_port):
+    monkeypatch.setattr(ssh, "_LOGIN_TIMEOUT", SHORT_TIMEOUT)
+    with SshMachine(tmp_path) as machine:
+        assert runner.switch(machine, Action.OFF, port=tcp_port) is ExitCode.CONNECTION, runner.messages
+
+
+@pytest.mark.parametrize("more", [{}, {"otherHost": True, "command": "off"}], ids=["itself", "other-host"])
+def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, monkeypatch, more):
+    def never(connection, _packet):
+        return connection.create_server_channel(), asyncio.Event().wait()
+
+    monkeypatch.setattr(asyncssh.SSHServerConnection, "_process_session_open", never)
+    monkeypatch.setattr(ssh, "_COMMAND_TIMEOUT", SHORT_TIMEOUT)
+    with SshMachine(tmp_path) as machine:
+        assert runner.switch(machine, Action.OFF, **more) is ExitCode.UNCONFIRMED, runner.messages
+    assert "whether it took the command" in runner.messages[-1]
+
+
+@pytest.mark.parametrize("endpoints", [None, ["127.0.0.1"]], ids=["itself", "endpoint"])
+def test_unresponsive_talos_api_times_out_and_is_not_reported_as_off(
+    runner, tmp_path, monkeypatch, tcp_port, endpoints
+):
+    monkeypatch.setattr(talos, "_PORT", tcp_port)
+    monkeypatch.setattr(talos, "_CALL_TIMEOUT", SHORT_TIMEOUT)
+    assert runner.switch(TalosMachine(tmp_path), Action.OFF, endpoints=endpoints) is ExitCode.CONNECTION, (
+        runner.messages
+    )

@@ -1,0 +1,182 @@
+"""Tests the provider with the real client, informers and an API server."""
+
+import subprocess
+import sys
+import threading
+from contextlib import contextmanager
+from pathlib import Path
+
+import grpc
+import pytest
+import yaml
+from provider_cluster import ProviderCluster
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.externalgrpc import externalgrpc_pb2 as pb
+from homelab_api.meta import ObjectMeta
+from homelab_api.v2alpha1 import SlotRef
+from homelab_autoscaler.claim.names import claim_provider_id
+
+
+@pytest.fixture
+def cluster(control_plane, our_kinds, namespace):
+    with control_plane.namespace() as other:
+        created = ProviderCluster(control_plane.kubeconfig, namespace, other)
+        yield created
+        created.admin.close()
+
+
+@pytest.mark.requirement("STATE-67")
+def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
+    cluster.group(slots=3)
+    with cluster.provider() as provider:
+        for wanted in (1, 2, 3):
+            provider.increase(1)
+            assert provider.target() == wanted
+            assert len(provider.instances()) == wanted
+        provider.decrease(-2)
+        assert provider.target() == 1
+        assert len(cluster.claims()) == 1
+
+
+@pytest.mark.requirement("STATE-81")
+def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
+    cluster.group(slots=1)
+    with cluster.provider() as provider:
+        provider.increase(1)
+    (claim,) = cluster.claims()
+    assert (claim.spec.deadline_at - claim.spec.requested_at).total_seconds() == 900
+    assert claim.spec.ttl_seconds_after_finished == 3600
+
+
+@pytest.mark.requirement("STATE-70")
+def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cluster):
+    cluster.group(slots=2)
+    with cluster.provider() as provider:
+        provider.increase(2)
+        first, second = cluster.claims()
+        cluster.commit(first)
+        provider.delete(claim_provider_id(first), claim_provider_id(second))
+        assert provider.target() == 0
+        (left,) = cluster.claims()
+        assert left.uid == first.uid
+        assert left.deleting
+        assert left.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
+        provider.delete(claim_provider_id(first), claim_provider_id(second))
+        assert provider.target() == 0
+
+
+@pytest.mark.requirement("CLAIM-37", "STATE-147", "FAULT-95")
+def test_concurrent_providers_never_claim_a_slot_twice(cluster):
+    cluster.group(slots=6)
+    with cluster.provider() as one, cluster.provider() as other:
+        outcomes = []
+
+        def increase(provider):
+            try:
+                provider.increase(2)
+                outcomes.append(2)
+            except grpc.RpcError:
+                outcomes.append(0)
+
+        threads = [threading.Thread(target=increase, args=(provider,)) for provider in (one, other, one)]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join(30)
+    slots = [claim.slot_name for claim in cluster.claims()]
+    assert len(slots) == len(set(slots)) == sum(outcomes)
+
+
+def test_refresh_drops_a_claim_that_was_deleted_without_a_watch_event(cluster):
+    cluster.group(slots=2)
+    with cluster.provider() as provider:
+        provider.increase(1)
+        index = provider.server.index
+        (claim,) = cluster.claims()
+        metadata = ObjectMeta(name="ghost", namespace=cluster.pool, uid="ghost", resource_version="999999")
+        (free,) = {"lab-0", "lab-1"} - {claim.slot_name}
+        spec = claim.spec.model_copy(update={"slot_ref": SlotRef(name=free)})
+        ghost = claim.model_copy(update={"metadata": metadata, "spec": spec})
+        index.put(ghost, from_watch=False)
+        assert provider.target() == 2
+        provider.stub.Refresh(pb.RefreshRequest(), timeout=5)
+        assert provider.target() == 1
+
+
+def test_new_leader_reports_the_same_target_and_instances(cluster):
+    cluster.group(slots=3)
+    with cluster.provider() as first:
+        first.increase(2)
+        before = sorted(instance.id for instance in first.instances())
+    with cluster.provider() as second:
+        assert second.target() == 2
+        assert sorted(instance.id for instance in second.instances()) == before
+
+
+@pytest.mark.slow
+def test_simulated_autoscaler_requests_a_machine_for_a_pending_pod(cluster, admin, tmp_path):
+    cluster.group(slots=2, template={"capacity": {"cpu": "4", "memory": "8Gi"}})
+    before = [node.name for node in cluster.admin.list(CoreNode).items]
+    pods = f"/api/v1/namespaces/{cluster.pool}/pods"
+    pod = {
+        "metadata": {"name": "waiting"},
+        "spec": {"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": "2"}}}]},
+    }
+    admin.create(pods, pod)
+    waiting = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+    admin.patch(f"{pods}/waiting/status", {"status": {"conditions": [waiting]}})
+    with cluster.provider() as provider:
+        files = {"cert": "tls.crt", "key": "tls.key", "cacert": "ca.crt"}
+        for entry in files.values():
+            (tmp_path / entry).write_bytes(provider.secret.decode_entry(entry))
+        config = {"address": f"127.0.0.1:{provider.server.port}"}
+        config |= {field: str(tmp_path / entry) for field, entry in files.items()}
+        (tmp_path / "cloud-config").write_text(yaml.safe_dump(config))
+        command = [sys.executable, "-m", "homelab_simulation.autoscaler"]
+        command += ["--kubeconfig", str(cluster.kubeconfig), "--cloud-config", str(tmp_path / "cloud-config")]
+        with run_process([*command, "--speed", "60"], tmp_path / "log") as autoscaler:
+            wait_until(lambda: provider.target() == 1, autoscaler)
+            autoscaler.terminate()
+            assert autoscaler.wait(60) == 0
+    (claim,) = cluster.claims()
+    assert claim.spec.call == "IncreaseSize"
+    assert [node.name for node in cluster.admin.list(CoreNode).items] == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "says"),
+    [("address: nowhere", "needs an address of the form host:port"), (None, "cannot read cloud-config")],
+)
+def test_simulated_autoscaler_exits_on_an_invalid_cloud_config(tmp_path, text, says):
+    path = tmp_path / "cloud-config"
+    if text is not None:
+        path.write_text(text)
+    command = [sys.executable, "-m", "homelab_simulation.autoscaler", "--cloud-config", str(path)]
+    with run_process(command, tmp_path / "log") as autoscaler:
+        assert autoscaler.wait(100) == 1
+    assert says in (tmp_path / "log").read_text()
+
+
+@contextmanager
+def run_process(command, log: Path):
+    with log.open("w") as output:
+        running = subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT)
+        try:
+            yield running
+        finally:
+            running.kill()
+            running.wait(20)
+
+
+def wait_until(condition, running, timeout=90.0):
+    """Poll until the condition holds. Fail if the process exits or the timeout passes."""
+    pause = threading.Event()
+    for _ in range(int(timeout / 0.1)):
+        if condition():
+            return
+        assert running.poll() is None, "the process has exited"
+        pause.wait(0.1)
+    raise AssertionError("timed out waiting for the condition")

@@ -1,0 +1,72 @@
+"""A virtual cluster whose operator runs with `--cluster-api`."""
+
+from dataclasses import replace
+
+from virtual.cluster import VirtualCluster, run_sync
+
+from capi.backend_harness import capi_cluster_body, scheduled_machine_body
+from homelab_api import names
+from homelab_api.core import ConfigMap, CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_autoscaler.runtime import MergePatch
+from homelab_simulation.clusterapi import ClusterApi
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.client import ignore_not_found
+
+
+class CapiCluster(VirtualCluster):
+    """A virtual cluster with Cluster API. Its ScheduledMachine and that machine's Node are both named `web`."""
+
+    def __init__(self, version="v1beta2"):
+        capi = ClusterApi(version)
+        super().__init__(companions=(capi,))
+        self.kinds = capi.kinds
+        self.assembly = replace(self.assembly, cluster_api=True)
+
+    def define(self, *, nodes_stay=False, agents=True, **spec):
+        """Create the Cluster API Cluster and the ScheduledMachine."""
+        if agents:
+            self.namespace(names.AGENT_NAMESPACE)
+        self._admin(
+            "create",
+            self.kinds.cluster,
+            capi_cluster_body(self.kinds) | ({"spec": {"paused": False}} if nodes_stay else {}),
+        )
+        body = scheduled_machine_body(
+            "web", self.kinds.version, {"bootSeconds": 1, "stopSeconds": 1}, killIfCommands=["java"], **spec
+        )
+        self.client.create_json(ScheduledMachine, body, "lab")
+
+    def start_machine(self, **options):
+        """Create the ScheduledMachine and wait until it is ready."""
+        self.define(**options)
+        self.until("the machine is ready", self.is_machine_ready, within=120)
+
+    def is_machine_ready(self):
+        return self.condition(self.sm("web"), "Ready") is not None and not self.web_node.spec.unschedulable
+
+    def patch_node_metadata(self, **metadata):
+        self.client.patch(CoreNode, "web", None, MergePatch({"metadata": metadata}))
+
+    def request(self):
+        """Annotate the Node with a reclaim request."""
+        self.patch_node_metadata(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})
+
+    def take(self):
+        """Request a reclaim and wait until the schedule is Disabled."""
+        self.request()
+        self.until("the machine is reclaimed", lambda: self.sm("web").status.phase == "Disabled", within=120)
+
+    @property
+    def web_node(self):
+        return self.get(CoreNode, "web", None)
+
+    def capi_objects(self):
+        """Return the kinds among Machine, bootstrap and infrastructure whose object exists."""
+        local, kinds = self.plane.server.local(), (self.kinds.machine, self.kinds.bootstrap, self.kinds.chassis)
+        return [kind for kind in kinds if run_sync(ignore_not_found(local.get(resources.path(kind, "lab", "web"))))]
+
+    def has_agent_config(self):
+        """Return whether the reclaim agent's Node label or ConfigMap exists."""
+        labelled = self.web_node is not None and names.LABEL_RECLAIM_AGENT in self.web_node.metadata.labels
+        return labelled or self.get(ConfigMap, "reclaim-agent-web", names.AGENT_NAMESPACE) is not None

@@ -1,0 +1,70 @@
+"""Checks the guarantees for a Cluster API machine from the API server's writes, without using operator code."""
+
+from datetime import timedelta
+
+from homelab_api import names
+
+CAPI_RESOURCES = ("simulatedbootstraps", "simulatedchassis", "machines")
+GRACE_SECONDS = 20
+DRAIN_SECONDS = 20
+_MAX_OVERRUN = timedelta(seconds=GRACE_SECONDS + DRAIN_SECONDS + 20)
+"""How long objects may outlast the window. Allows for a manager restart and for stopping the machine."""
+
+
+class CapiMonitor:
+    """Checks every write about the ScheduledMachine `web`, which must have exactly one window in UTC.
+
+    In the violations, a "part" is the Machine, its bootstrap object or its infrastructure object.
+    """
+
+    def __init__(self):
+        self.violations = set()
+        self._schedule = None
+        self._existing = set()
+        self._reclaim_requested = False
+        self._last_active_at = None
+
+    def on_write(self, write):
+        if write.name != "web":
+            return
+        self.at(write.time)
+        if write.resource == "scheduledmachines":
+            self._schedule = None if write.type == "DELETED" else write.after
+        elif write.resource == "nodes":
+            self._reclaim_requested |= names.ANNOTATION_RECLAIM_REQUESTED in write.after["metadata"].get(
+                "annotations", {}
+            )
+        elif write.resource in CAPI_RESOURCES:
+            self._check_capi_write(write)
+
+    def at(self, now):
+        """Check the time-dependent guarantees at `now`."""
+        if self._should_run(now):
+            self._last_active_at = now
+        elif self._existing and self._schedule is None:
+            self.violations.add("a part outlives its ScheduledMachine")
+        elif self._existing and self._last_active_at and now > self._last_active_at + _MAX_OVERRUN:
+            self.violations.add("it stays outside its window")
+
+    def _check_capi_write(self, write):
+        should_run = self._should_run(write.time)
+        if write.type == "ADDED":
+            self._existing.add(write.resource)
+            self._reclaim_requested = False
+            if not should_run:
+                self.violations.add("made outside its window")
+        if write.verb == "delete" and write.user.endswith(":manager"):
+            if write.resource == "machines" and should_run and not self._reclaim_requested:
+                self.violations.add("ended without a wish")
+            if write.resource != "machines" and "machines" in self._existing:
+                self.violations.add("a part goes before its Machine")
+        if write.type == "DELETED":
+            self._existing.discard(write.resource)
+
+    def _should_run(self, now):
+        if self._schedule is None or "deletionTimestamp" in self._schedule["metadata"]:
+            return False
+        spec = self._schedule["spec"]
+        (window,) = spec["schedule"]["windows"]
+        inside = window["from"] <= f"{now:%H:%M}" < window["to"]
+        return inside and spec["schedule"]["enabled"] and not spec.get("killSwitch")

@@ -1,0 +1,85 @@
+"""Runs a Cluster API scenario on virtual time, with a fault at one write of the operator."""
+
+import time
+from collections import Counter
+
+from harness.faults.injector import FaultInjector, NameNormalizer
+from harness.faults.oracle import RunOutcome, comparable_state
+from harness.scenarios.result import ScenarioRun
+from virtual.operator import OperatorKilled
+
+from capi.cluster import CapiCluster
+from capi.monitor import CAPI_RESOURCES, CapiMonitor
+
+_RESTART_SECONDS = 2
+_IDLE_SECONDS = 65
+"""Seconds to keep running after a scenario to catch duplicate creates. A machine is reconciled once a minute."""
+
+
+class FaultyCapiCluster(CapiCluster):
+    """A Cluster API cluster whose first manager sends its requests through `injector`."""
+
+    def start_with_fault(self, fault, at):
+        self.monitor = CapiMonitor()
+        self.plane.server.writes.subscribe(self.monitor.on_write)
+        client = self.start().client
+        client.transport = self.injector = FaultInjector(
+            client.transport,
+            lambda: None,
+            fault,
+            at,
+            NameNormalizer("lab"),
+            now=self.time.now,
+            death=OperatorKilled,
+            armed=False,
+        )
+
+    def wait(self, what, predicate, step=2):
+        """Wait like `until`, and restart the manager if the fault kills it."""
+
+        def poll():
+            if self.injector.dead and self._start_count == 1:
+                self.run(_RESTART_SECONDS)
+                self.restart()
+            self.monitor.at(self.time.now())
+            return predicate()
+
+        self.until(what, poll, within=200, step=step)
+
+    def outcome(self):
+        kinds = {*CAPI_RESOURCES, "scheduledmachines", "nodes", "configmaps"}
+        writes = [write for write in self.writes() if write.resource in kinds and write.name.endswith("web")]
+        state = {}
+        for kind, write in {write.resource: write for write in writes}.items():
+            if write.type != "DELETED":
+                state |= comparable_state(write.after, f"{kind.removesuffix('s')} web ", NameNormalizer("lab"))
+        counts = Counter((write.resource, write.type) for write in writes)
+        return RunOutcome(
+            state, {kind: (counts[kind, "ADDED"], counts[kind, "DELETED"]) for kind in CAPI_RESOURCES}, []
+        )
+
+
+def run_capi_scenario(scenario, fault, at, choose):
+    """Run a Cluster API scenario for `VirtualRunner.run`."""
+    started, failure = time.process_time(), ""
+    with FaultyCapiCluster(scenario.variant) as cluster:
+        cluster.start_with_fault(fault, at)
+        scenario.before(cluster)
+        cluster.injector.armed, cluster.injector.choose = True, choose
+        try:
+            scenario.run(cluster)
+            end = cluster.seconds + _IDLE_SECONDS
+            cluster.wait("the idle period has passed", lambda: cluster.seconds >= end, step=5)
+        except AssertionError as error:
+            failure = str(error)
+            cluster.operator.bugs.clear()
+        outcome = cluster.outcome()
+    made = tuple(outcome.counts[kind][0] for kind in CAPI_RESOURCES)
+    return ScenarioRun(
+        outcome=None if failure else outcome,
+        points=[write.point for write in cluster.injector.writes if write.point is not None],
+        violations=sorted(cluster.monitor.violations) + ([] if made == scenario.created else [f"made {made} times"]),
+        failure=failure,
+        triggered=cluster.injector.triggered.is_set(),
+        seconds=time.process_time() - started,
+    )

@@ -1,0 +1,187 @@
+"""Fault injection scenarios for a Cluster API machine, each for v1beta1 and v1beta2.
+
+A scenario combines a function that sets up a starting state with a function that performs an action. Its name consists
+of both function names and the API version.
+"""
+
+from dataclasses import dataclass
+
+import orjson
+from harness.scenarios.lifecycle import Scenario
+from virtual.cluster import run_sync
+
+from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+
+
+@dataclass(frozen=True)
+class CapiScenario(Scenario):
+    """A scenario whose functions take a `FaultyCapiCluster`. Its variant is the Cluster API version.
+
+    Attributes:
+        created: The expected number of creates for the bootstrap object, infrastructure object and Machine.
+    """
+
+    created: tuple[int, int, int] = (1, 1, 1)
+
+    @property
+    def name(self):
+        return f"{self.before.__name__}_{self.run.__name__}_{self.variant}"
+
+
+def _window(begin="09:00", end="18:00"):
+    return {"windows": [{"from": begin, "to": end}]}
+
+
+def _create_schedule(cluster, begin="09:00"):
+    cluster.define(
+        schedule=_window(begin),
+        gracefulShutdownTimeout=f"{GRACE_SECONDS}s",
+        nodeDrainTimeout=f"{DRAIN_SECONDS}s",
+        nodeTaints=[{"key": "example.com/night", "effect": "PreferNoSchedule"}],
+    )
+
+
+def _wait_for_phase(cluster, phase):
+    cluster.wait(phase, lambda: cluster.sm("web").status.phase == phase)
+
+
+def _wait_until_removed(cluster, phase):
+    _wait_for_phase(cluster, phase)
+    cluster.wait("the Cluster API objects are gone", lambda: not cluster.capi_objects())
+
+
+def _wait_until_ready(cluster):
+    cluster.wait("the machine is ready", lambda: cluster.is_machine_ready() and cluster.has_agent_config())
+
+
+def new(cluster):
+    """Start without a ScheduledMachine."""
+
+
+def inactive(cluster):
+    _create_schedule(cluster, "09:01")
+    _wait_for_phase(cluster, "Inactive")
+
+
+def booting(cluster):
+    _create_schedule(cluster)
+    cluster.until("an object is created", cluster.capi_objects, step=0.1)
+
+
+def half_made(cluster):
+    """Start with only the bootstrap object, because creating the infrastructure object is denied."""
+    denial = 403, orjson.dumps({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403})
+    cluster.intercept_requests(
+        lambda method, target: denial if method == "POST" and "/simulatedchassis" in target else None
+    )
+    _create_schedule(cluster)
+    _wait_for_phase(cluster, "Error")
+    assert cluster.capi_objects() == [cluster.kinds.bootstrap]
+
+
+def serving(cluster):
+    """Start with a ready machine that runs a pod."""
+    _create_schedule(cluster)
+    _wait_until_ready(cluster)
+    cluster.pod("work", "web")
+
+
+def in_grace(cluster):
+    serving(cluster)
+    cluster.create_pdb("never", {"app": "work"})
+    cluster.schedule("web", schedule=_window("17:00"))
+    _wait_for_phase(cluster, "ShuttingDown")
+
+
+def in_drain(cluster):
+    in_grace(cluster)
+    cluster.wait("cordoned", lambda: cluster.web_node.spec.unschedulable)
+
+
+def terminated(cluster):
+    serving(cluster)
+    killed(cluster)
+
+
+def ejecting(cluster):
+    """Start in the middle of a reclaim."""
+    serving(cluster)
+    cluster.request()
+    cluster.wait("the reclaim has started", lambda: cluster.sm("web").status.phase == "EmergencyRemove", step=0.1)
+
+
+def disabled(cluster):
+    serving(cluster)
+    reclaimed(cluster)
+
+
+def opens(cluster):
+    inactive(cluster)
+    _wait_until_ready(cluster)
+
+
+def fails_half_way(cluster):
+    """Deny the creation of the infrastructure object at first, then allow it."""
+    half_made(cluster)
+    cluster.intercept_requests(lambda *_: None)
+    _wait_until_ready(cluster)
+
+
+def closes(cluster):
+    cluster.schedule("web", schedule=_window(end="09:01"))
+    _wait_until_removed(cluster, "Inactive")
+
+
+def wanted_again(cluster):
+    """Open the window, enable the schedule and clear the kill switch."""
+    cluster.schedule("web", schedule={**_window(), "enabled": True}, killSwitch=False)
+    _wait_until_ready(cluster)
+
+
+def misspelt(cluster):
+    """Set an invalid time zone, then fix it."""
+    cluster.schedule("web", schedule={"timezone": "Europe/Nowhere"})
+    _wait_for_phase(cluster, "Error")
+    cluster.schedule("web", schedule={"timezone": "UTC"})
+    _wait_until_ready(cluster)
+
+
+def killed(cluster):
+    cluster.schedule("web", killSwitch=True)
+    _wait_until_removed(cluster, "Terminated")
+
+
+def reclaimed(cluster):
+    cluster.request()
+    _wait_until_removed(cluster, "Disabled")
+
+
+def deleted(cluster):
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.wait("everything is deleted", lambda: cluster.sm("web") is None and not cluster.has_agent_config())
+
+
+def namespace_deleted(cluster):
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.wait("everything is deleted", lambda: cluster.sm("web") is None and not cluster.has_agent_config())
+
+
+_ONCE, _TWICE = (1, 1, 1), (2, 2, 2)
+CAPI_SCENARIOS = tuple(
+    CapiScenario(action, before, created=creates, variant=version, virtual_only=True)
+    for before, action, creates in (
+        (new, opens, _ONCE),
+        (new, fails_half_way, _ONCE),
+        *((serving, action, _ONCE) for action in (closes, misspelt, killed, reclaimed, namespace_deleted)),
+        *((before, action, _ONCE) for before in (in_grace, in_drain) for action in (wanted_again, killed, reclaimed)),
+        *((before, wanted_again, _TWICE) for before in (terminated, ejecting, disabled)),
+        (inactive, deleted, (0, 0, 0)),
+        *((half_made, action, (1, 0, 0)) for action in (closes, deleted, namespace_deleted)),
+        *(
+            (before, deleted, _ONCE)
+            for before in (booting, serving, in_grace, in_drain, terminated, ejecting, disabled)
+        ),
+    )
+    for version in ("v1beta1", "v1beta2")
+)

@@ -1,0 +1,95 @@
+"""The base class of test devices, and the machine that a device controls."""
+
+
+class RejectedCommandError(Exception):
+    """The device rejects the command."""
+
+
+class DeviceMachine:
+    """A machine's real power state and the commands that it received.
+
+    Attributes:
+        on: Whether the machine is running.
+        ignores_commands: Commands are accepted and recorded but have no effect.
+        refusing: The device rejects all commands.
+    """
+
+    def __init__(self, *, on=False):
+        self.on = on
+        self.ignores_commands = False
+        self.refusing = False
+        self.ledger = []
+
+    def command(self, *, on):
+        if self.refusing:
+            raise RejectedCommandError
+        self.ledger.append("on" if on else "off")
+        if not self.ignores_commands:
+            self.on = on
+
+    @property
+    def watts(self):
+        return 60.0 if self.on else 0.0
+
+
+class FileBackedMachine(DeviceMachine):
+    """A machine whose state is kept in files, for a server that runs a shell script for each command."""
+
+    def __init__(self, folder):
+        self._folder = folder
+        (folder / "on").write_text("0\n")
+
+    def __setattr__(self, name, value):
+        if name in {"ignores_commands", "refusing"}:
+            (self._folder / name).touch() if value else (self._folder / name).unlink(missing_ok=True)
+        else:
+            super().__setattr__(name, value)
+
+    @property
+    def ledger(self):
+        path = self._folder / "ledger"
+        return path.read_text().split() if path.exists() else []
+
+
+class Device:
+    """A test device. It serves requests while it is used as a context manager.
+
+    Attributes:
+        driver: The driver's field in the slot.
+        secrets: The contents of the Secret `device`.
+        wrong: Contents of that Secret which the device rejects.
+        machine: The machine that the device controls.
+        off_only: The device cannot power the machine on.
+        is_the_machine: The server runs on the machine itself and stops responding when the machine is off.
+    """
+
+    driver = ""
+    off_only = False
+    is_the_machine = False
+    can_reject = True
+    """Whether the device can reject a command."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.machine = DeviceMachine(on=self.off_only)
+        self.secrets = {}
+        self.wrong = {}
+
+    def settings(self):
+        """Return the driver settings for a slot that uses this device."""
+        raise NotImplementedError
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.stop()
+
+    def stop(self):
+        """Stop responding."""
+
+    def settle(self):
+        """Wait until the last command has taken effect, because a driver's waits take no real time in tests."""
+
+    def commands(self):
+        return self.machine.ledger

@@ -1,0 +1,268 @@
+"""Simulators of HTTP devices, based on each vendor's API documentation."""
+
+import base64
+import hashlib
+import json
+import re
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs, urlsplit
+
+from devices.base import Device, RejectedCommandError
+from kube_sandbox.net import free_port
+
+USER, PASSWORD = "admin", "s3cret-of-the-device"
+
+
+class HttpDevice(Device):
+    """An HTTP device. Subclasses implement `answer(method, path, query, body)`, which returns (status, JSON)."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.secrets = {"username": USER, "password": PASSWORD}
+        self.wrong = {"username": USER, "password": "an0ther-secret"}
+        self._server = None
+        self.address = ""
+        self.responses_to_drop = 0
+        """The number of upcoming commands that take effect but get no response."""
+
+    def __enter__(self):
+        device = self
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            wbufsize = -1  # Buffer the response, so that it is sent in one packet.
+            disable_nagle_algorithm = True
+
+            def log_message(self, *_):
+                pass
+
+            def do_GET(self):
+                device.serve(self, "GET")
+
+            def do_POST(self):
+                device.serve(self, "POST")
+
+        self._server = ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
+        self._server.daemon_threads = True
+        threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
+        self.address = f"http://127.0.0.1:{self._server.server_port}"
+        return self
+
+    def stop(self):
+        if self._server is not None:
+            self._server.shutdown()
+            self._server.server_close()
+            self._server = None
+
+    def serve(self, request, method):
+        url = urlsplit(request.path)
+        text = request.rfile.read(int(request.headers.get("Content-Length", 0))).decode()
+        form = "form" in request.headers.get("Content-Type", "")
+        body = {key: values[0] for key, values in parse_qs(text).items()} if form else json.loads(text or "null")
+        query = {key: values[0] for key, values in parse_qs(url.query).items()}
+        challenge = self.challenge(request, method, url.path, query)
+        headers = {"Content-Type": "application/json"}
+        moved = self.moved(url.path)
+        if moved:
+            status, payload, headers["Location"] = 308, None, moved
+        elif challenge is not None:
+            status, payload = 401, {"message": "unauthorized"}
+            headers |= {"WWW-Authenticate": challenge} if challenge else {}
+        else:
+            try:
+                status, payload = self.answer(method, url.path, query, body)
+            except RejectedCommandError:
+                status, payload = self.refusal()
+        if self.responses_to_drop and method == "POST":
+            self.responses_to_drop -= 1
+            request.close_connection = True
+            return
+        data = json.dumps(payload).encode() if payload is not None else b""
+        request.send_response(status)
+        for name, value in headers.items():
+            request.send_header(name, value)
+        request.send_header("Content-Length", str(len(data)))
+        request.end_headers()
+        request.wfile.write(data)
+
+    def moved(self, path):
+        """Return the redirect target for `path`, or None."""
+
+    def challenge(self, request, method, path, query):
+        """Return None if the credentials are correct. Otherwise return the WWW-Authenticate value, which may be ""."""
+        expected = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
+        return None if request.headers.get("Authorization") == f"Basic {expected}" else 'Basic realm="device"'
+
+    def answer(self, method, path, query, body):
+        raise NotImplementedError
+
+    def refusal(self):
+        return 400, {"message": "not now"}
+
+
+class ShellyGen1(HttpDevice):
+    """A Shelly Gen1 plug with Basic authentication."""
+
+    driver = "plug"
+
+    def settings(self):
+        return {"kind": "shelly", "address": self.address, "secretName": "device"}
+
+    def challenge(self, request, method, path, query):
+        return None if path == "/shelly" else super().challenge(request, method, path, query)
+
+    def answer(self, method, path, query, body):
+        if path == "/shelly":
+            return 200, {"type": "SHPLG-S", "auth": True, "fw": "1.14"}
+        if path == "/relay/0":
+            self.machine.command(on=query["turn"] == "on")
+            return 200, {"ison": self.machine.on, "has_timer": False}
+        watts = {"power": self.machine.watts, "is_valid": True, "total": 120}
+        return 200, {"relays": [{"ison": self.machine.on}], "meters": [watts]}
+
+
+class Shelly(HttpDevice):
+    """A Shelly Gen2 plug with the RPC API and SHA-256 Digest authentication."""
+
+    driver = "plug"
+    nonce = "6a1f"
+
+    def settings(self):
+        return {"kind": "shelly", "address": self.address, "secretName": "device"}
+
+    def challenge(self, request, method, path, query):
+        if path == "/shelly":
+            return None
+        digest_challenge = f'Digest qop="auth", realm="shellyplusplugs-1", nonce="{self.nonce}", algorithm=SHA-256'
+        sent = dict(re.findall(r'(\w+)="?([^",]+)"?', request.headers.get("Authorization", "")))
+
+        def digest(*parts):
+            return hashlib.sha256(":".join(parts).encode()).hexdigest()
+
+        ha1 = digest(USER, "shellyplusplugs-1", PASSWORD)
+        ha2 = digest(method, request.path)
+        expected = digest(ha1, self.nonce, sent.get("nc", ""), sent.get("cnonce", ""), "auth", ha2)
+        return None if sent.get("response") == expected and sent.get("uri") == request.path else digest_challenge
+
+    def answer(self, method, path, query, body):
+        if path == "/shelly":
+            return 200, {"id": "shellyplusplugs-1", "gen": 2, "auth_en": True}
+        if path == "/rpc/Switch.Set":
+            was = self.machine.on
+            self.machine.command(on=body["on"])
+            return 200, {"was_on": was}
+        return 200, {"id": 0, "output": self.machine.on, "apower": self.machine.watts, "aenergy": {"total": 1.5}}
+
+
+class Tasmota(HttpDevice):
+    """A Tasmota plug. Each command is a GET of `/cm` with the credentials as query parameters."""
+
+    driver = "plug"
+
+    def settings(self):
+        return {"kind": "tasmota", "address": self.address, "secretName": "device"}
+
+    def challenge(self, request, method, path, query):
+        return None
+
+    def answer(self, method, path, query, body):
+        if (query.get("user"), query.get("password")) != (USER, PASSWORD):
+            return 200, {"WARNING": "Need user=<username>&password=<password>"}
+        command, _, value = query["cmnd"].partition(" ")
+        if command == "Status":
+            power = "ON" if self.machine.on else "OFF"
+            meter = {"ENERGY": {"Total": 3.1, "Power": self.machine.watts}}
+            return 200, {"Status": {"Topic": "rack"}, "StatusSTS": {"POWER": power}, "StatusSNS": meter}
+        self.machine.command(on=value == "ON")
+        return 200, {"POWER": value}
+
+    def refusal(self):
+        return 200, {"Command": "Unknown"}
+
+
+class HomeAssistant(HttpDevice):
+    """Home Assistant. As in the recorded responses, a service call for an unknown entity returns 200."""
+
+    driver = "plug"
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.secrets, self.wrong = {"token": PASSWORD}, {"token": "an0ther-secret"}
+
+    def settings(self):
+        entities = {"entity": "switch.rack_1", "powerEntity": "sensor.rack_1_power"}
+        entities["energyEntity"] = "sensor.rack_1_energy"
+        return {"kind": "homeassistant", "address": self.address, "secretName": "device", **entities}
+
+    def challenge(self, request, method, path, query):
+        return None if request.headers.get("Authorization") == f"Bearer {PASSWORD}" else ""
+
+    def answer(self, method, path, query, body):
+        if path.startswith("/api/services/switch/turn_"):
+            if body["entity_id"] == "switch.rack_1":
+                self.machine.command(on=path.endswith("_on"))
+            return 200, []
+        if path == "/api/states/switch.rack_1":
+            return 200, {"entity_id": "switch.rack_1", "state": "on" if self.machine.on else "off"}
+        if path == "/api/states/sensor.rack_1_power":
+            return 200, {"state": str(self.machine.watts), "attributes": {"unit_of_measurement": "W"}}
+        if path == "/api/states/sensor.rack_1_energy":
+            return 200, {"state": "1.25", "attributes": {"unit_of_measurement": "kWh"}}
+        return 404, {"message": "Entity not found."}
+
+
+class Proxmox(HttpDevice):
+    """A Proxmox VE host with API tokens and tasks."""
+
+    driver = "proxmox"
+    token = "root@pam!autoscaler"
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.secrets = {"tokenId": self.token, "token": PASSWORD}
+        self.wrong = {"tokenId": self.token, "token": "an0ther-secret"}
+        self.failure = ""
+
+    def settings(self):
+        return {"address": self.address, "node": "pve1", "vmid": 101, "secretName": "device"}
+
+    def challenge(self, request, method, path, query):
+        return None if request.headers.get("Authorization") == f"PVEAPIToken={self.token}={PASSWORD}" else ""
+
+    def answer(self, method, path, query, body):
+        _, _, rest = path.partition("/api2/json/nodes/pve1/")
+        if rest == "qemu/101/status/current":
+            return 200, {"data": {"status": "running" if self.machine.on else "stopped", "vmid": 101}}
+        if rest.startswith("tasks/"):
+            return 200, {"data": {"status": "stopped", "exitstatus": self.failure or "OK"}}
+        if rest.startswith("qemu/101/status/"):
+            self.machine.command(on=rest.endswith("start"))
+            return 200, {"data": "UPID:pve1:0000C530:001C9BEC:5F5E1000:qmstart:101:root@pam!autoscaler:"}
+        return 500, {"data": None, "message": "Configuration file 'nodes/pve1/qemu-server/102.conf' does not exist"}
+
+
+class Redfish(HttpDevice):
+    """A Redfish BMC. Unlike the sushy-tools emulator, it can reject or ignore commands."""
+
+    driver = "redfish"
+    path = "/redfish/v1/Systems/1"
+    resets = ("On", "GracefulShutdown", "ForceOff")
+
+    def settings(self):
+        return {"address": self.address, "secretName": "device"}
+
+    def answer(self, method, path, query, body):
+        if path == "/redfish/v1/Systems":
+            return 200, {"Members": [{"@odata.id": self.path}]}
+        if path == self.path:
+            reset = {"target": f"{self.path}/Actions/Reset", "ResetType@Redfish.AllowableValues": list(self.resets)}
+            power = "On" if self.machine.on else "Off"
+            return 200, {"PowerState": power, "Actions": {"#ComputerSystem.Reset": reset}}
+        kind = body["ResetType"]
+        self.machine.command(on=not self.machine.on if kind == "PushPowerButton" else kind == "On")
+        return 204, None
+
+    def refusal(self):
+        extended_info = {"@Message.ExtendedInfo": [{"Message": "The lid is open.", "Severity": "Critical"}]}
+        return 400, {"error": {"code": "Base.1.8.GeneralError", "message": "See ExtendedInfo", **extended_info}}

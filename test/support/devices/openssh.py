@@ -1,0 +1,75 @@
+"""A machine with a real OpenSSH server, which exits when the machine is shut down."""
+
+import subprocess
+import threading
+
+from devices.base import Device, FileBackedMachine
+from devices.process import ServerProcess, tcp_ready
+from devices.unresponsive import UnresponsivePort
+from kube_sandbox.net import free_port
+
+_SCRIPT = """#!/bin/sh
+# The forced command in authorized_keys. It runs instead of the requested command.
+cd "$(dirname "$0")" || exit 1
+if [ -e refusing ]; then echo "sudo: a password is required" >&2; exit 1; fi
+echo off >> ledger
+echo "$SSH_ORIGINAL_COMMAND" >> asked
+[ -e ignores_commands ] || kill "$(cat pid)"
+"""
+
+
+class OpenSshMachine(Device):
+    """A machine that runs sshd and stops responding when it is off."""
+
+    driver = "ssh"
+    off_only = True
+    is_the_machine = True
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.machine = FileBackedMachine(folder)
+        keys = {}
+        for name in ("host", "other", "user", "stranger"):
+            command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", folder / name]
+            subprocess.run(command, check=True)
+            keys[name] = (folder / name).read_text()
+        self.secrets, self.wrong = {"ssh-privatekey": keys["user"]}, {"ssh-privatekey": keys["stranger"]}
+        self.port = free_port()
+        self._server = self._dead_port = None
+
+    def settings(self, key="host"):
+        public = (self.folder / f"{key}.pub").read_text().strip()
+        return {"host": "127.0.0.1", "port": self.port, "secretName": "device", "hostKey": public}
+
+    def __enter__(self):
+        script, allowed, conf = (self.folder / name for name in ("off.sh", "allowed", "sshd_config"))
+        script.write_text(_SCRIPT)
+        script.chmod(0o755)
+        allowed.write_text(f'restrict,command="{script}" {(self.folder / "user.pub").read_text()}')
+        conf.write_text(
+            f"Port {self.port}\nListenAddress 127.0.0.1\n"
+            f"HostKey {self.folder / 'host'}\nPidFile {self.folder / 'pid'}\n"
+            f"AuthorizedKeysFile {allowed}\nStrictModes no\nUsePAM no\nPasswordAuthentication no\n"
+        )
+        subprocess.run(["mkdir", "-p", "/run/sshd"], check=True)
+        command = ["/usr/sbin/sshd", "-D", "-e", "-f", conf]
+        self._server = ServerProcess(command, self.folder / "sshd.log", tcp_ready(self.port))
+        self._watch = threading.Thread(target=self._drop_connections_after_exit, daemon=True)
+        self._watch.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stop()
+        self._dead_port.close()
+
+    def stop(self):
+        self._server.stop()
+        self._watch.join()
+
+    def settle(self):
+        if self.commands() and not (self.folder / "ignores_commands").exists():
+            self._watch.join(30)
+
+    def _drop_connections_after_exit(self):
+        self._server.wait()
+        self._dead_port = UnresponsivePort(self.port)

@@ -1,0 +1,28 @@
+"""Extracts code blocks from the documentation so that tests can apply or run them."""
+
+import re
+from pathlib import Path
+
+import yaml
+
+DOCS = Path(__file__).parents[2] / "docs"
+_BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+
+
+def code_blocks(page, *languages):
+    """Return a page's code blocks in the given languages. Use "" for blocks without a language."""
+    return [text for language, text in _BLOCK.findall((DOCS / page).read_text("utf-8")) if language in languages]
+
+
+def documented_commands(page, program):
+    """Return the command lines on a page that run `program`, without trailing comments."""
+    lines = [line.partition(" #")[0].strip() for text in code_blocks(page, "", "sh") for line in text.splitlines()]
+    matching = [line for line in lines if line.startswith(f"{program} ")]
+    assert matching, f"{page} has no {program} command"
+    return matching
+
+
+def documented_manifest(page, name):
+    """Return the Kubernetes object with this name from a page's YAML blocks."""
+    bodies = (body for text in code_blocks(page, "yaml") for body in yaml.safe_load_all(text))
+    return next(body for body in bodies if body["metadata"]["name"] == name)

@@ -1,0 +1,88 @@
+"""Predicates that match the operator's API requests, for use with `ApiProxy.hold`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from harness.faults.proxy import ProxyRequest
+
+
+def _match_patch(
+    kind: str, subresource: str, body_matches: Callable[[dict[str, Any]], Any]
+) -> Callable[[ProxyRequest], bool]:
+    def matches(request: ProxyRequest) -> bool:
+        if (request.method, request.kind, request.subresource) != ("PATCH", kind, subresource):
+            return False
+        body = request.json()
+        return isinstance(body, dict) and bool(body_matches(body))
+
+    return matches
+
+
+def _metadata(body: dict[str, Any], field: str) -> Any:
+    return body.get("metadata", {}).get(field) or {}
+
+
+takes_lock = _match_patch("slots", "", lambda body: _metadata(body, "annotations").get(names.ANNOTATION_LOCK))
+adds_finalizer = _match_patch("nodeclaims", "", lambda body: names.FINALIZER_MACHINE in _metadata(body, "finalizers"))
+removes_finalizer = _match_patch(
+    "nodeclaims", "", lambda body: body.get("metadata", {}).get("finalizers", "absent") is None
+)
+sets_attempt = _match_patch("nodeclaims", "status", lambda body: "attempt" in body["status"])
+records_power_request = _match_patch("nodeclaims", "status", lambda body: "powerRequestedAt" in body["status"])
+counts_shutdown = _match_patch("nodeclaims", "status", lambda body: "shutdownAttempts" in body["status"])
+sets_last_claim = _match_patch("slots", "status", lambda body: "lastClaim" in body["status"])
+cordons = _match_patch("nodes", "", lambda body: body.get("spec", {}).get("unschedulable"))
+labels_node = _match_patch("nodes", "", lambda body: _metadata(body, "labels").get(names.LABEL_NODE))
+clears_deadline = _match_patch("nodeclaims", "", lambda body: "deadlineAt" in body.get("spec", {}))
+
+
+def sets_phase(phase: str) -> Callable[[ProxyRequest], bool]:
+    """Match the status patch that moves a claim to `phase`."""
+    return _match_patch("nodeclaims", "status", lambda body: body["status"].get("phase") == phase)
+
+
+def creates_job(kind: str) -> Callable[[ProxyRequest], bool]:
+    """Match the creation of a `startup` or `shutdown` Job."""
+    return lambda request: (
+        (request.method, request.plural) == ("POST", "jobs")
+        and request.json()["metadata"]["labels"][names.LABEL_JOB_TYPE] == kind
+    )
+
+
+def unsuspends_job(kind: str) -> Callable[[ProxyRequest], bool]:
+    """Match the patch that unsuspends a `startup` or `shutdown` Job."""
+    return lambda request: (request.method, request.plural) == ("PATCH", "jobs") and f"-{kind}" in request.name
+
+
+def unlocks(request: ProxyRequest) -> bool:
+    """Match the patch that removes a slot's lock."""
+    if (request.method, request.kind, request.subresource) != ("PATCH", "slots", ""):
+        return False
+    body = request.json()
+    return isinstance(body, list) and any(part["op"] == "remove" for part in body)
+
+
+def deletes(kind: str) -> Callable[[ProxyRequest], bool]:
+    """Match the deletion of an object. See `ProxyRequest.kind` for the values of `kind`."""
+    return lambda request: (request.method, request.kind) == ("DELETE", kind)
+
+
+def evicts(request: ProxyRequest) -> bool:
+    """Match a pod eviction."""
+    return request.method == "POST" and request.subresource == "eviction"
+
+
+def reads(kind: str) -> Callable[[ProxyRequest], bool]:
+    """Match an uncached read of a single object."""
+    return lambda request: request.method == "GET" and request.kind == kind and bool(request.name)
+
+
+def is_lease_request(request: ProxyRequest) -> bool:
+    """Match any Lease request, which includes leader election."""
+    return request.plural == "leases"

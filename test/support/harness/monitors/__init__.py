@@ -1,0 +1,79 @@
+"""Monitors that check the operator's guarantees against the record of a run.
+
+Each monitor sees every recorded entry in order, together with the cluster state at that moment. It never queries the
+operator. Violations start with the monitor's ID: S for safety, L for liveness, H for schedules and R for reclaims.
+Every monitor needs a unit test that makes it report a violation. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import Monitor, ReplayState, RunHistory, TargetRead
+from harness.monitors.claims import CompletedWhenOff, DeletionsComplete, ReadyOrEndedInTime, ValidPhaseTransitions
+from harness.monitors.power import (
+    AllowedTargets,
+    BoundedCommands,
+    NoJobsWhileReclaimed,
+    NoPowerOffWhileClaimed,
+    OneOperationAtATime,
+)
+from harness.monitors.reclaims import (
+    NoClaimWhileReclaimed,
+    NoPowerCommandAfterReclaimRequest,
+    NoPowerOffDuringReturnGrace,
+    ReclaimRequestsProcessed,
+    ScheduleToggledOncePerRequest,
+)
+from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
+from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
+from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+MONITORS: Final[tuple[type[Monitor], ...]] = (
+    NoPowerOffWhileClaimed,
+    OneOperationAtATime,
+    CompletedWhenOff,
+    WritesHavePreconditions,
+    ValidPhaseTransitions,
+    BoundedCommands,
+    ForeignMetadataPreserved,
+    TargetSizeMatchesClaims,
+    NoJobsWhileReclaimed,
+    AllowedTargets,
+    NoSecretLeaks,
+    BecomesIdle,
+    ReadyOrEndedInTime,
+    DeletionsComplete,
+    NoStaleLocksOrCordons,
+    ConvergesAfterFaults,
+    OffOutsideWindow,
+    NoClaimLeftBehind,
+    OneClaimPerWindow,
+    ClaimKeptDuringWindow,
+    NoPowerCommandAfterReclaimRequest,
+    NoPowerOffDuringReturnGrace,
+    NoClaimWhileReclaimed,
+    ScheduleToggledOncePerRequest,
+    ReclaimRequestsProcessed,
+)
+
+
+def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS) -> list[str]:
+    """Replay a run and return one line per violation, prefixed with the ID of the guarantee."""
+    active_monitors = [monitor_type() for monitor_type in monitor_types]
+    state = ReplayState(history)
+    violations = []
+    for entry in history.entries:
+        state.take(entry)
+        violations += [
+            f"{monitor.guarantee}: {line}" for monitor in active_monitors for line in monitor.observe(entry, state)
+        ]
+    if history.ended_at is not None:
+        violations += [f"{monitor.guarantee}: {line}" for monitor in active_monitors for line in monitor.end(state)]
+    return violations
+
+
+__all__ = ["MONITORS", "Monitor", "RunHistory", "TargetRead", "check"]

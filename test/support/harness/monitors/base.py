@@ -1,0 +1,204 @@
+"""The `Monitor` base class, the replayed cluster state, and helpers for reading raw objects."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, ClassVar
+
+from harness.record import ObjectChange, PowerChange, PowerCommand
+from homelab_api import names
+from homelab_api.v2alpha1 import Reason
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from harness.faults.injector import WriteRequest
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.settings import Settings
+
+ACTIVE_PHASES = frozenset({"", "pending", "booting", "ready"})
+
+
+@dataclass(frozen=True, slots=True)
+class TargetRead:
+    """A target size that the provider returned.
+
+    Attributes:
+        at: When it was returned.
+        target: The target size.
+        settled: The operator was idle, so the value cannot come from a stale cache.
+    """
+
+    at: datetime
+    target: int
+    settled: bool
+
+
+@dataclass
+class RunHistory:
+    """Everything that was recorded about a run.
+
+    Attributes:
+        entries: Object changes, power commands and power changes, in order.
+        settings: The operator's settings.
+        requests: The write requests of all managers.
+        targets: The target sizes that the provider returned.
+        logs: Log lines of the managers.
+        fault_at: When the fault was injected, or None.
+        ended_at: When the scenario finished, or None if it did not.
+        canary: A secret that must not appear anywhere, or "".
+        converged_within: The maximum time allowed from the fault to the end.
+        max_lag: The longest expected delay between a write and its recording.
+    """
+
+    entries: Sequence[RecordEntry]
+    settings: Settings
+    requests: Sequence[WriteRequest] = ()
+    targets: Sequence[TargetRead] = ()
+    logs: Sequence[str] = ()
+    fault_at: datetime | None = None
+    ended_at: datetime | None = None
+    canary: str = ""
+    converged_within: timedelta = timedelta(minutes=45)
+    max_lag: timedelta = timedelta()
+
+
+@dataclass
+class ReplayState:
+    """The state of the cluster after the entry that is being replayed.
+
+    Attributes:
+        objects: The existing objects by (kind, name).
+        known_jobs: The last state of every Job by name, including deleted Jobs.
+        power: The actual power state by machine. A missing machine is off.
+    """
+
+    history: RunHistory
+    objects: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
+    known_jobs: dict[str, JsonObject] = field(default_factory=dict)
+    power: dict[str, str] = field(default_factory=dict)
+    commands: list[PowerCommand] = field(default_factory=list)
+    authors: dict[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.authors = {write.version: write.author for write in self.history.requests if write.version}
+
+    def take(self, entry: RecordEntry) -> None:
+        """Apply an entry to the state."""
+        if isinstance(entry, PowerChange):
+            self.power[entry.machine] = entry.power
+        elif isinstance(entry, PowerCommand):
+            self.commands.append(entry)
+        elif entry.after is None:
+            self.objects.pop((entry.kind, entry.name), None)
+        else:
+            self.objects[entry.kind, entry.name] = entry.after
+            if entry.kind == "job":
+                self.known_jobs[entry.name] = entry.after
+
+    def author(self, change: ObjectChange) -> str:
+        """Return the manager that made the change, as `<identity>/<transitions>`, or "" for other clients."""
+        return self.authors.get(change.version, "")
+
+    def all(self, kind: str) -> list[JsonObject]:
+        """Return all objects of a kind."""
+        return [body for (object_kind, _), body in self.objects.items() if object_kind == kind]
+
+    def claims(self, slot: str) -> list[JsonObject]:
+        """Return the claims for a slot."""
+        return [claim for claim in self.all("claim") if claim["spec"]["slotRef"]["name"] == slot]
+
+    def is_on(self, machine: str) -> bool:
+        """Return whether the machine is actually powered."""
+        return self.power.get(machine, "off") != "off"
+
+
+class Monitor(ABC):
+    """Checks one guarantee. Each run gets a new instance."""
+
+    guarantee: ClassVar[str]
+
+    @abstractmethod
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        """Yield the violations caused by an entry. `state` already includes the entry."""
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        """Yield the violations in the final state. Called only if the scenario finished."""
+        del state
+        return iter(())
+
+
+def phase(claim: JsonObject | None) -> str:
+    return str(((claim or {}).get("status") or {}).get("phase") or "")
+
+
+def is_deleting(body: JsonObject) -> bool:
+    return "deletionTimestamp" in body["metadata"]
+
+
+def requests_machine(claim: JsonObject) -> bool:
+    return phase(claim) in ACTIVE_PHASES and not is_deleting(claim)
+
+
+def is_committed(claim: JsonObject | None) -> bool:
+    return names.FINALIZER_MACHINE in ((claim or {}).get("metadata", {}).get("finalizers") or [])
+
+
+def ended_by_reclaim(claim: JsonObject) -> bool:
+    """Return whether a claim ended because its machine was reclaimed."""
+    return (claim.get("status") or {}).get("reason") == Reason.EMERGENCY_RECLAIM.value
+
+
+def reclaims(slot: str, state: ReplayState) -> list[JsonObject]:
+    """Return the NodeReclaims for a slot."""
+    return [body for body in state.all("reclaim") if body["spec"]["slotRef"]["name"] == slot]
+
+
+def conditions(body: JsonObject) -> dict[str, str]:
+    """Return the status of each condition, by type."""
+    entries = (body.get("status") or {}).get("conditions") or []
+    return {entry["type"]: entry["status"] for entry in entries}
+
+
+def annotations(body: JsonObject | None) -> dict[str, str]:
+    return (body or {}).get("metadata", {}).get("annotations") or {}
+
+
+def job_type(job: JsonObject) -> str:
+    return str((job["metadata"].get("labels") or {}).get(names.LABEL_JOB_TYPE, ""))
+
+
+def job_slot(job: JsonObject) -> str:
+    return str((job["metadata"].get("labels") or {}).get(names.LABEL_NODE, ""))
+
+
+def owner_uid(body: JsonObject) -> str:
+    """Return the UID of the controlling owner, or ""."""
+    owners = body["metadata"].get("ownerReferences") or []
+    return next((str(owner["uid"]) for owner in owners if owner.get("controller")), "")
+
+
+def is_suspended(job: JsonObject | None) -> bool:
+    return bool(((job or {}).get("spec") or {}).get("suspend"))
+
+
+def is_finished(job: JsonObject) -> bool:
+    states = conditions(job)
+    return "True" in (states.get("Complete"), states.get("Failed"))
+
+
+def unsuspended_job(entry: RecordEntry) -> JsonObject | None:
+    """Return the Job if this entry unsuspends it or creates it unsuspended. Otherwise return None."""
+    if not isinstance(entry, ObjectChange) or entry.kind != "job" or entry.after is None or is_suspended(entry.after):
+        return None
+    return entry.after if entry.created or is_suspended(entry.before) else None
+
+
+def parse_timestamp(text: str | None) -> datetime | None:
+    try:
+        return datetime.fromisoformat(text) if text else None
+    except ValueError:
+        return None

@@ -1,0 +1,165 @@
+"""Monitors for the phase transitions, deadlines and deletion of claims."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import (
+    ACTIVE_PHASES,
+    Monitor,
+    conditions,
+    ended_by_reclaim,
+    is_committed,
+    is_deleting,
+    parse_timestamp,
+    phase,
+    reclaims,
+    requests_machine,
+)
+from harness.monitors.power import is_abandoned
+from harness.record import ObjectChange, PowerChange, PowerCommand
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+
+_VALID_TRANSITIONS: Final = {
+    "": {"booting", "ready", "completed", "failed", "pending"},
+    "pending": {"booting", "ready", "completed", "failed"},
+    "booting": {"ready", "completed", "failed"},
+    "ready": {"completed", "failed"},
+    "failed": set(),
+    "completed": set(),
+}
+_SLACK: Final = 5.0
+"""Seconds of tolerance for a busy test machine."""
+
+
+class CompletedWhenOff(Monitor):
+    """A claim completes or loses its finalizer only when its machine is off, with no power-on pending.
+
+    An ended claim may instead hand its machine over to an active claim. If the Node is missing or the kubelet has not
+    started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
+    seconds.
+    """
+
+    guarantee = "S3"
+
+    def __init__(self) -> None:
+        self._pending_on: set[str] = set()
+        self._acknowledged: dict[str, datetime] = {}
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, PowerCommand):
+            if entry.command == "on" and entry.result == "accepted":
+                self._pending_on.add(entry.machine)
+                self._acknowledged.pop(entry.machine, None)
+            elif entry.command == "off":
+                self._pending_on.discard(entry.machine)
+                if entry.result in {"accepted", "unchanged"}:
+                    self._acknowledged[entry.machine] = entry.at
+        elif isinstance(entry, PowerChange):
+            if entry.power == "off":
+                self._pending_on.discard(entry.machine)
+        elif entry.kind == "claim" and is_committed(entry.before):
+            yield from self._check_release(entry, state)
+
+    def _check_release(self, entry: ObjectChange, state: ReplayState) -> Iterator[str]:
+        before, after = entry.before, entry.after
+        assert before is not None
+        completes = after is not None and phase(after) == "completed" and phase(before) != "completed"
+        finalizer_removed = after is None or not is_committed(after)
+        if not completes and not finalizer_removed:
+            return
+        claim = after or before
+        slot = claim["spec"]["slotRef"]["name"]
+        successors = [other for other in state.claims(slot) if is_committed(other) and phase(other) in ACTIVE_PHASES]
+        handed_over = bool(successors) and phase(claim) in {"failed", "completed"} and not completes
+        slot_body = state.objects.get(("slot", slot))
+        power_unknown = slot_body is not None and conditions(slot_body).get("PowerUnknown") == "True"
+        if handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim):
+            return
+        node_missing = slot_body is not None and ("node", slot_body["spec"]["kubernetesNodeName"]) not in state.objects
+        down = state.power.get(slot) != "up"
+        acknowledged_at = self._acknowledged.get(slot)
+        recently_acknowledged = acknowledged_at is not None and entry.at <= acknowledged_at + timedelta(seconds=_SLACK)
+        if acknowledged_at is not None and (
+            (node_missing and down) or (recently_acknowledged and (node_missing or down))
+        ):
+            return
+        if state.is_on(slot) or slot in self._pending_on:
+            change = "completed" if completes else "lost its finalizer"
+            yield f"claim {entry.name} {change} while machine {slot} is {state.power.get(slot, 'being powered on')}"
+
+
+class ValidPhaseTransitions(Monitor):
+    """Claims make only valid phase transitions, terminal phases are final, and only the operator changes phases."""
+
+    guarantee = "S5"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None or entry.after is None:
+            return
+        old_phase, new_phase = phase(entry.before), phase(entry.after)
+        if old_phase == new_phase:
+            return
+        if new_phase not in _VALID_TRANSITIONS.get(old_phase, set()):
+            yield f"claim {entry.name} moved from {old_phase or 'pending'} to {new_phase or 'nothing'}"
+        if not state.author(entry):
+            yield f"another client moved claim {entry.name} to {new_phase}"
+
+
+class ReadyOrEndedInTime(Monitor):
+    """Every claim is ready or terminal by its deadline plus one resync."""
+
+    guarantee = "L2"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None:
+            return
+        if self._is_overdue(entry.before, entry.at, state) and entry.after is not None and not is_starting(entry.after):
+            yield f"claim {entry.name} was {phase(entry.before) or 'pending'} past its deadline"
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        assert state.history.ended_at is not None
+        for claim in state.all("claim"):
+            if self._is_overdue(claim, state.history.ended_at, state):
+                yield f"claim {claim['metadata']['name']} is {phase(claim) or 'pending'} past its deadline"
+
+    def _is_overdue(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
+        deadline = parse_timestamp(claim["spec"].get("deadlineAt"))
+        grace = timedelta(seconds=state.history.settings.idle_resync + _SLACK)
+        return deadline is not None and is_starting(claim) and at > deadline + grace
+
+
+def is_starting(claim: JsonObject) -> bool:
+    """Return whether the claim still requests its machine and is not ready yet."""
+    return requests_machine(claim) and phase(claim) != "ready"
+
+
+class DeletionsComplete(Monitor):
+    """A deleted object disappears or reports the NeedsHuman condition.
+
+    A claim that ended because of a reclaim may stay until the machine is returned.
+    """
+
+    guarantee = "L3"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        del entry, state
+        return iter(())
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        for (kind, name), body in state.objects.items():
+            if kind not in {"claim", "slot", "group", "schedule", "reclaim", "job", "node"} or not is_deleting(body):
+                continue
+            reclaimed = (
+                kind == "claim" and ended_by_reclaim(body) and bool(reclaims(body["spec"]["slotRef"]["name"], state))
+            )
+            if conditions(body).get("NeedsHuman") != "True" and not reclaimed:
+                yield f"{kind} {name} is stuck in deletion without a NeedsHuman condition"

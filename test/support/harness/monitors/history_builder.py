@@ -1,0 +1,167 @@
+"""Builds synthetic run histories for the unit tests of the monitors."""
+
+from __future__ import annotations
+
+import copy
+import itertools
+from datetime import UTC, datetime, timedelta
+from typing import TYPE_CHECKING, Any
+
+from harness.faults.injector import WriteRequest
+from harness.monitors import RunHistory, TargetRead, check
+from harness.record import ObjectChange, PowerChange, PowerCommand
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_autoscaler.settings import Settings
+
+if TYPE_CHECKING:
+    from harness.monitors import Monitor
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+
+START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
+MANAGER = "manager-a/3"
+
+
+def timestamp_after(seconds: float) -> str:
+    """Return the RFC 3339 timestamp `seconds` after `START`."""
+    return (START + timedelta(seconds=seconds)).isoformat().replace("+00:00", "Z")
+
+
+class HistoryBuilder:
+    """A fluent builder for the history of one slot named "m". Each entry takes one second.
+
+    Writes are attributed to the manager. Pass `by=""` for a write by another client.
+    """
+
+    def __init__(self) -> None:
+        self.entries: list[RecordEntry] = []
+        self.requests: list[WriteRequest] = []
+        self.targets: list[TargetRead] = []
+        self.logs: list[str] = []
+        self.fault_at: datetime | None = None
+        self._objects: dict[tuple[str, str], JsonObject] = {}
+        self._versions = itertools.count(1)
+        self.put("group", "pool", by="", spec={})
+        self.put("slot", "m", labels={names.LABEL_GROUP: "pool"}, by="", spec={"kubernetesNodeName": "node-m"})
+
+    @property
+    def now(self) -> datetime:
+        return START + timedelta(seconds=len(self.entries))
+
+    def wait(self, seconds: int) -> HistoryBuilder:
+        """Advance the time by adding entries about an unrelated machine."""
+        for _ in range(seconds):
+            self.entries.append(PowerChange(self.now, "bystander", "up"))
+        return self
+
+    def put(
+        self,
+        kind: str,
+        name: str,
+        *,
+        by: str = MANAGER,
+        spec: JsonObject | None = None,
+        status: JsonObject | None = None,
+        **metadata: Any,
+    ) -> HistoryBuilder:
+        """Create or update an object. A metadata field that is None is removed."""
+        before = self._objects.get((kind, name))
+        after = copy.deepcopy(before) if before else {"metadata": {"name": name, "uid": f"uid-{name}"}, "spec": {}}
+        after["spec"].update(spec or {})
+        after.setdefault("status", {}).update(status or {})
+        for key, value in metadata.items():
+            if value is None:
+                after["metadata"].pop(key, None)
+            else:
+                after["metadata"][key] = value
+        self._objects[kind, name] = after
+        return self._write(kind, name, before, copy.deepcopy(after), by)
+
+    def delete(self, kind: str, name: str, *, by: str = MANAGER) -> HistoryBuilder:
+        """Delete an object."""
+        return self._write(kind, name, self._objects.pop((kind, name)), None, by)
+
+    def _write(
+        self, kind: str, name: str, before: JsonObject | None, after: JsonObject | None, by: str
+    ) -> HistoryBuilder:
+        version = str(next(self._versions))
+        if by:
+            self.requests.append(WriteRequest("PATCH", f"/{kind}/{name}", b"{}", version=version, author=by))
+        self.entries.append(ObjectChange(self.now, version, kind, name, copy.deepcopy(before), after))
+        return self
+
+    def claim(
+        self, name: str, phase: str = "", *, committed: bool = False, made_for: str = "", **spec: Any
+    ) -> HistoryBuilder:
+        """Create or update a claim for the slot. A new claim has no phase."""
+        annotations = {ANNOTATION_MACHINE_UID: made_for} if made_for else None
+        finalizers = [names.FINALIZER_MACHINE] if committed else []
+        status: JsonObject = {"phase": phase, "attempt": 1} if phase else {"attempt": 1}
+        fields = {"spec": {"slotRef": {"name": "m"}, **spec}, "status": status}
+        return self.put("claim", name, **fields, finalizers=finalizers, annotations=annotations)
+
+    def hours(self, schedule: JsonObject, **spec: Any) -> HistoryBuilder:
+        """Create or update the slot's ScheduledMachine, with no grace period or drain time."""
+        short = {"gracefulShutdownTimeout": "0s", "nodeDrainTimeout": "0s"}
+        return self.put(
+            "schedule", "hours", by="", spec={"slotRef": {"name": "m"}, "schedule": schedule, **short, **spec}
+        )
+
+    def scheduled_claim(self, name: str, phase: str = "ready") -> HistoryBuilder:
+        """Create or update a claim that belongs to the ScheduledMachine."""
+        return self.claim(name, phase, committed=bool(phase), made_for="uid-hours")
+
+    def job(self, name: str, kind: str, *, owner: str = "", slot: str = "m") -> HistoryBuilder:
+        """Create a suspended lifecycle Job."""
+        owners = [{"uid": f"uid-{owner}", "controller": True}] if owner else []
+        labels = {names.LABEL_NODE: slot, names.LABEL_JOB_TYPE: kind}
+        return self.put("job", name, spec={"suspend": True}, labels=labels, ownerReferences=owners)
+
+    def unsuspend(self, name: str) -> HistoryBuilder:
+        """Unsuspend a Job."""
+        return self.put("job", name, spec={"suspend": False})
+
+    def succeed(self, name: str) -> HistoryBuilder:
+        """Mark a Job as complete."""
+        return self.put("job", name, by="", status={"conditions": [{"type": "Complete", "status": "True"}]})
+
+    def command(self, command: str, sender: str, result: str = "accepted") -> HistoryBuilder:
+        """Record a power command to machine "m"."""
+        self.entries.append(PowerCommand(self.now, "m", command, sender, result))
+        return self
+
+    def power(self, power: str, machine: str = "m") -> HistoryBuilder:
+        """Record a change of actual power."""
+        self.entries.append(PowerChange(self.now, machine, power))
+        return self
+
+    def send(self, method: str, path: str, body: bytes) -> HistoryBuilder:
+        """Record a request of the manager without a resulting object change."""
+        self.requests.append(WriteRequest(method, path, body, author=MANAGER))
+        return self
+
+    def observe(self, target: int, *, settled: bool = True) -> HistoryBuilder:
+        """Record a target size that the provider returned."""
+        self.targets.append(TargetRead(self.now, target, settled))
+        return self
+
+    def fault(self) -> HistoryBuilder:
+        """Record that the fault is injected now."""
+        self.fault_at = self.now
+        return self
+
+    def check_with(self, monitor: type[Monitor], *, after_end: int = 0, canary: str = "") -> list[str]:
+        """Return the monitor's violations. The last `after_end` entries are dated after the end of the scenario."""
+        ended_at = START + timedelta(seconds=len(self.entries) - after_end - 0.5)
+        history = RunHistory(
+            entries=self.entries,
+            settings=Settings(),
+            requests=self.requests,
+            targets=self.targets,
+            logs=self.logs,
+            fault_at=self.fault_at,
+            ended_at=ended_at,
+            canary=canary,
+        )
+        return check(history, [monitor])

@@ -1,0 +1,195 @@
+"""Monitors for power commands."""
+
+from __future__ import annotations
+
+from collections import Counter
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from harness.monitors.base import (
+    Monitor,
+    annotations,
+    conditions,
+    is_finished,
+    is_suspended,
+    job_slot,
+    job_type,
+    owner_uid,
+    requests_machine,
+    unsuspended_job,
+)
+from harness.record import ObjectChange, PowerChange, PowerCommand
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+
+MANUAL_SENDER = "hand"
+
+
+class NoPowerOffWhileClaimed(Monitor):
+    """A shutdown Job that is unsuspended while a claim requests the machine sends no power-off."""
+
+    guarantee = "S1"
+
+    def __init__(self) -> None:
+        self._claims_by_job: dict[str, str] = {}
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        job = unsuspended_job(entry)
+        if job is not None and job_type(job) == names.JOB_TYPE_SHUTDOWN:
+            claim_names = [
+                claim["metadata"]["name"] for claim in state.claims(job_slot(job)) if requests_machine(claim)
+            ]
+            if claim_names:
+                self._claims_by_job[job["metadata"]["name"]] = ", ".join(claim_names)
+        if isinstance(entry, PowerCommand) and entry.command == "off" and entry.sender in self._claims_by_job:
+            yield f"{entry.sender} powered {entry.machine} off although {self._claims_by_job[entry.sender]} requests it"
+
+
+class OneOperationAtATime(Monitor):
+    """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once."""
+
+    guarantee = "S2"
+
+    def __init__(self) -> None:
+        self._sent: Counter[tuple[str, str]] = Counter()
+        self._power_ons_by_claim: Counter[str] = Counter()
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if unsuspended_job(entry) is not None:
+            running: Counter[str] = Counter(
+                job_slot(job) for job in state.all("job") if not is_suspended(job) and not is_finished(job)
+            )
+            yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
+        if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER:
+            return
+        self._sent[entry.sender, entry.command] += 1
+        if self._sent[entry.sender, entry.command] > 1:
+            yield f"Job {entry.sender} sent {entry.command} to {entry.machine} more than once"
+        claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
+        if entry.command == "on" and claim:
+            self._power_ons_by_claim[claim] += 1
+            if self._power_ons_by_claim[claim] > 1:
+                yield f"claim {claim} powered {entry.machine} on more than once"
+
+
+class BoundedCommands(Monitor):
+    """Limits hold for startup attempts, machines on per pool, power-ons per claim and shutdowns per hour.
+
+    Once the hourly shutdown limit is reached, the next shutdown must wait for the flapping pause.
+    """
+
+    guarantee = "S6"
+
+    def __init__(self) -> None:
+        self._shutdowns: dict[str, list[datetime]] = {}
+        self._claim_count = 0
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        settings = state.history.settings
+        if isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.created:
+            self._claim_count += 1
+        job = unsuspended_job(entry)
+        if job is not None and job_type(job) == names.JOB_TYPE_STARTUP:
+            for claim in state.claims(job_slot(job)):
+                attempt = (claim.get("status") or {}).get("attempt", 0)
+                if claim["metadata"]["uid"] == owner_uid(job) and not 1 <= attempt <= settings.max_attempts:
+                    yield f"claim {claim['metadata']['name']} boots with attempt {attempt}"
+        if job is not None and job_type(job) == names.JOB_TYPE_SHUTDOWN:
+            window = timedelta(seconds=settings.flapping_window)
+            recent = [at for at in self._shutdowns.get(job_slot(job), []) if at > entry.at - window]
+            self._shutdowns[job_slot(job)] = [*recent, entry.at]
+            in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.flapping_pause)
+            if len(recent) >= settings.flapping_limit and in_pause:
+                yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"
+        if isinstance(entry, PowerCommand) and entry.command == "on" and entry.sender != MANUAL_SENDER:
+            power_ons = sum(command.command == "on" and command.sender != MANUAL_SENDER for command in state.commands)
+            if power_ons > self._claim_count:
+                yield f"{power_ons} power-ons for {self._claim_count} requests"
+        if isinstance(entry, PowerChange):
+            yield from self._check_max_size(state)
+
+    def _check_max_size(self, state: ReplayState) -> Iterator[str]:
+        for group in state.all("group"):
+            name, max_size = group["metadata"]["name"], (group.get("spec") or {}).get("maxSize")
+            members = [
+                slot["metadata"]["name"]
+                for slot in state.all("slot")
+                if (slot["metadata"].get("labels") or {}).get(names.LABEL_GROUP) == name
+            ]
+            commanded_on = {command.machine for command in state.commands if command.command == "on"}
+            on = [machine for machine in members if state.is_on(machine) and machine in commanded_on]
+            if max_size is not None and len(on) > max_size:
+                yield f"{len(on)} machines of group {name} are on, its maxSize is {max_size}"
+
+
+class NoJobsWhileReclaimed(Monitor):
+    """No startup or shutdown Job is unsuspended while the slot has a NodeReclaim.
+
+    A Job that was created before the reclaim may still be unsuspended until `JobsStopped` is True. The operator then
+    stops it.
+    """
+
+    guarantee = "S9"
+
+    def __init__(self) -> None:
+        self._late: set[str] = set()
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        created = entry.after if isinstance(entry, ObjectChange) and entry.kind == "job" and entry.created else None
+        if created is not None and self._reclaim_for(job_slot(created), state) is not None:
+            self._late.add(created["metadata"]["name"])
+        job = unsuspended_job(entry)
+        if job is not None and job_type(job) != names.JOB_TYPE_RECLAIM:
+            reclaim = self._reclaim_for(job_slot(job), state)
+            stopped = reclaim is not None and conditions(reclaim).get("JobsStopped") == "True"
+            if reclaim is not None and (stopped or job["metadata"]["name"] in self._late):
+                yield f"Job {job['metadata']['name']} was unsuspended while slot {job_slot(job)} is reclaimed"
+        if (
+            isinstance(entry, PowerCommand)
+            and entry.sender in self._late
+            and self._reclaim_for(entry.machine, state) is not None
+        ):
+            yield f"{entry.sender} sent {entry.command} to {entry.machine}, which is reclaimed"
+
+    def _reclaim_for(self, slot: str, state: ReplayState) -> dict[str, object] | None:
+        return next((body for body in state.all("reclaim") if body["spec"]["slotRef"]["name"] == slot), None)
+
+
+class AllowedTargets(Monitor):
+    """Power commands come only from a Job of the machine's own slot.
+
+    A control-plane node is not powered off unless its slot sets `allowControlPlane`.
+    """
+
+    guarantee = "S10"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, PowerCommand) and entry.sender != MANUAL_SENDER:
+            job = state.known_jobs.get(entry.sender)
+            if job is None:
+                yield f"{entry.machine} got {entry.command} from {entry.sender}, which is not a Job"
+            elif ("slot", entry.machine) not in state.objects:
+                yield f"{entry.machine} got {entry.command} and has no slot"
+            elif job_slot(job) != entry.machine:
+                yield f"{entry.machine} got {entry.command} from a Job of slot {job_slot(job)}"
+        job = unsuspended_job(entry)
+        if job is None or job_type(job) != names.JOB_TYPE_SHUTDOWN:
+            return
+        slot = state.objects.get(("slot", job_slot(job)))
+        node = state.objects.get(("node", slot["spec"]["kubernetesNodeName"])) if slot else None
+        if slot is None or node is None or slot["spec"].get("allowControlPlane"):
+            return
+        if set(names.CONTROL_PLANE_LABELS) & (node["metadata"].get("labels") or {}).keys():
+            yield f"control-plane node {node['metadata']['name']} is being powered off"
+
+
+def is_abandoned(slot: dict[str, object] | None, claim: dict[str, object]) -> bool:
+    """Return whether a user has abandoned the machine, in which case it may still be on."""
+    values = (annotations(slot).get(names.ANNOTATION_ABANDON), annotations(claim).get(names.ANNOTATION_ABANDON))
+    return any(values)

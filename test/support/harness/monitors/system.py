@@ -1,0 +1,126 @@
+"""Monitors for the system as a whole: target size, secret leaks and convergence."""
+
+from __future__ import annotations
+
+import json
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import Monitor, requests_machine
+from harness.record import ObjectChange
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+
+_MAX_CACHE_AGE: Final = timedelta(seconds=5)
+"""How stale a cache may be on a busy test machine while objects are changing."""
+_HOT_LOOP_WRITES: Final = 60
+"""This many consecutive operator writes without any other activity count as a hot loop."""
+
+
+class TargetSizeMatchesClaims(Monitor):
+    """The target size equals the number of claimed machines and never exceeds the number of slots."""
+
+    guarantee = "S8"
+
+    def __init__(self) -> None:
+        self._counts: list[tuple[datetime, int, int]] = []
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, ObjectChange) and entry.kind in {"claim", "slot"}:
+            claimed = {claim["spec"]["slotRef"]["name"] for claim in state.all("claim") if requests_machine(claim)}
+            slots = {slot["metadata"]["name"] for slot in state.all("slot")}
+            self._counts.append((entry.at, len(claimed & slots), len(slots)))
+        if isinstance(entry, ObjectChange) and entry.kind == "group" and entry.after is not None:
+            reported = (entry.after.get("status") or {}).get("target") or 0
+            max_slots = max(
+                (slots for _, _, slots in _counts_since(self._counts, entry.at - _MAX_CACHE_AGE)), default=0
+            )
+            if reported > max_slots:
+                yield f"group {entry.name} reports target {reported} of {max_slots} slots"
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        for read in state.history.targets:
+            known_by = read.at + state.history.max_lag
+            past = [(at, count, slots) for at, count, slots in self._counts if at <= known_by] or [(read.at, 0, 0)]
+            # A write with the same timestamp as the read may have happened before or after it.
+            recent = _counts_since(past, read.at - (timedelta(microseconds=1) if read.settled else _MAX_CACHE_AGE))
+            if read.target not in {count for _, count, _ in recent}:
+                yield f"target {read.target} was returned, {past[-1][1]} machines are claimed"
+            if read.target > max(slots for _, _, slots in recent):
+                yield f"target {read.target} was returned for {past[-1][2]} slots"
+
+
+def _counts_since(counts: list[tuple[datetime, int, int]], since: datetime) -> list[tuple[datetime, int, int]]:
+    """Return the counts that applied at `since`, followed by all later ones."""
+    earlier = [entry for entry in counts if entry[0] <= since][-1:]
+    return [*(earlier or [(since, 0, 0)]), *(entry for entry in counts if entry[0] > since)]
+
+
+class NoSecretLeaks(Monitor):
+    """A Secret's content appears in no status, Event, Job, log line or request."""
+
+    guarantee = "S11"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        canary = state.history.canary
+        if canary and isinstance(entry, ObjectChange) and canary in json.dumps(entry.after):
+            yield f"the secret is in {entry.kind} {entry.name}"
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        canary = state.history.canary
+        if canary:
+            yield from (f"the secret was logged: {line[:80]}" for line in state.history.logs if canary in line)
+            yield from (
+                f"the secret was sent: {write}" for write in state.history.requests if canary.encode() in write.body
+            )
+
+
+class BecomesIdle(Monitor):
+    """The operator stops writing once it has reacted to a change."""
+
+    guarantee = "L1"
+
+    def __init__(self) -> None:
+        self._consecutive_writes = 0
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, ObjectChange) and entry.kind in {"lease", "event"}:
+            return
+        by_operator = isinstance(entry, ObjectChange) and bool(state.author(entry))
+        self._consecutive_writes = self._consecutive_writes + 1 if by_operator else 0
+        if self._consecutive_writes == _HOT_LOOP_WRITES:
+            yield f"{_HOT_LOOP_WRITES} consecutive writes without any other activity"
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        ended = state.history.ended_at
+        assert ended is not None
+        late = [
+            entry
+            for entry in state.history.entries
+            if isinstance(entry, ObjectChange)
+            and entry.at > ended
+            and state.author(entry)
+            and entry.kind not in {"lease", "event"}
+        ]
+        if late:
+            yield f"{late[0].kind} {late[0].name} was written after everything was over"
+
+
+class ConvergesAfterFaults(Monitor):
+    """The scenario finishes within a time limit after the fault."""
+
+    guarantee = "L5"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        del entry, state
+        return iter(())
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        fault_at, ended = state.history.fault_at, state.history.ended_at
+        if fault_at is not None and ended is not None and ended - fault_at > state.history.converged_within:
+            yield f"{(ended - fault_at).total_seconds():.0f} s from the fault to the end"

@@ -1,0 +1,62 @@
+"""Scenarios in which the built-in Redfish driver controls the machine. They run only on virtual time."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from harness.scenarios.lifecycle import Scenario, boot, boot_and_shut_down, suspend, wait_until_asleep, wait_until_off
+
+if TYPE_CHECKING:
+    from virtual.runner import VirtualPool
+
+    from harness.pool import PoolClient
+
+
+def by_redfish(pool: PoolClient, machine: str) -> None:
+    """A claim powers the machine on and its deletion powers it off, both through Redfish."""
+    boot_and_shut_down(pool, machine)
+
+
+def sleeps_and_wakes(pool: PoolClient, machine: str) -> None:
+    """A sleeping machine wakes up, becomes ready and goes back to sleep."""
+    suspend(pool, machine)
+
+
+def falls_asleep(pool: VirtualPool, machine: str) -> None:
+    """A ready machine goes to sleep unexpectedly, for example because its lid is closed."""
+    del machine
+    pool.send_manual_command("off")
+    pool.until("the claim has ended", lambda: not any(claim.active for claim in pool.claims()))
+
+
+def woken_by_a_hand(pool: VirtualPool, machine: str) -> None:
+    """A user wakes a machine that has no claim, and the operator puts it back to sleep."""
+    before = len(pool.jobs())
+    pool.send_manual_command("on")
+    pool.until(f"{machine} has a new shutdown Job", lambda: len(pool.jobs()) > before)
+
+
+def _sleep_scenarios(sleep_mode: str) -> tuple[Scenario, ...]:
+    wait_for_end = wait_until_asleep if sleep_mode == "keepNode" else wait_until_off
+
+    def boot_and_sleep(pool: PoolClient, machine: str) -> None:
+        boot_and_shut_down(pool, machine)
+        wait_for_end(pool, machine)
+
+    scenario = partial(
+        Scenario,
+        variant=sleep_mode,
+        slot={"driver": "redfish", "power": {"sleep": sleep_mode}},
+        machine={"suspends": True, "restarts_kubelet": sleep_mode == "restart"},
+        virtual_only=True,
+    )
+    return (
+        scenario(sleeps_and_wakes, before=boot_and_sleep, wait_for_end=wait_for_end),
+        scenario(falls_asleep, before=boot, wait_for_end=wait_until_asleep),
+        scenario(woken_by_a_hand, before=boot_and_sleep, wait_for_end=wait_for_end),
+    )
+
+
+DRIVER_SCENARIOS: Final = (Scenario(by_redfish, slot={"driver": "redfish"}, virtual_only=True),)
+SLEEP_SCENARIOS: Final = (*_sleep_scenarios("restart"), *_sleep_scenarios("keepNode"))

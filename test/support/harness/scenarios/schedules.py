@@ -1,0 +1,287 @@
+"""Scenarios for a scheduled machine: the rules of the schedule decision table, and manual changes.
+
+Most open and close windows with an override, which is precise to the second, so they also run in real time. Those that
+use regular windows run only on virtual time.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, Final
+
+from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
+from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from harness.pool import PoolClient
+    from homelab_api.meta import JsonObject
+
+_NO_GRACE: Final = {"gracefulShutdownTimeout": "0s"}
+
+
+def window_opens(pool: PoolClient, machine: str) -> None:
+    """A window opens, and the machine is claimed and becomes ready."""
+    schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_OPEN, override=schedule.until(_short_delay(pool), is_open=False))
+    _wait_until_active(pool)
+
+
+def window_closes(pool: PoolClient, machine: str) -> None:
+    """A window closes, and the machine shuts down after the grace period."""
+    del machine
+    schedule = ScheduleClient(pool)
+    schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s")
+    schedule.override(schedule.until(_short_delay(pool), is_open=True))
+    _wait_until_unclaimed(pool)
+
+
+def reopens_in_the_grace(pool: PoolClient, machine: str) -> None:
+    """The window reopens during the grace period. The machine stays on until it closes again."""
+    del machine
+    schedule = ScheduleClient(pool)
+    _close_window(pool)
+    pool.until("grace", lambda: schedule.phase == "ShuttingDown")
+    schedule.override(None)
+    _wait_until_active(pool)
+    schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s")
+    _close_window(pool)
+    _wait_until_unclaimed(pool)
+
+
+def reopens_in_the_drain(pool: PoolClient, machine: str) -> None:
+    """The window reopens during the drain. The machine powers off and is claimed again."""
+    _start_blocked_drain(pool, machine)
+    ScheduleClient(pool).override(None)
+    _wait_until_active(pool)
+
+
+def closes_before_the_boot(pool: PoolClient, machine: str) -> None:
+    """The window closes while a lock blocks the startup, so the claim is deleted.
+
+    The schedule ended the claim itself, so the next window claims the machine again.
+    """
+    schedule = ScheduleClient(pool)
+    pool.add_foreign_lock(machine)
+    schedule.define(machine, ALWAYS_OPEN)
+    pool.until("the claim has an attempt number", lambda: any(claim.status.attempt for claim in pool.claims()))
+    _close_window(pool)
+    pool.until("the claim is gone", lambda: not pool.claims())
+    schedule.override(None)
+    pool.remove_foreign_lock(machine)
+    _wait_until_active(pool)
+
+
+def two_windows_of_a_day(pool: PoolClient, machine: str) -> None:
+    """A second window opens during the grace period of the first. The machine shuts down after the second."""
+    windows = [_window(pool, 1, 4), _window(pool, 6, 9)]
+    ScheduleClient(pool).define(machine, {"windows": windows}, gracefulShutdownTimeout="3m")
+    _wait_until_active(pool)
+    _wait_until_unclaimed(pool)
+
+
+def a_machine_that_never_boots(pool: PoolClient, machine: str) -> None:
+    """Every startup fails and is retried after a backoff until the attempts are exhausted."""
+    schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_OPEN)
+    pool.until("exhausted", lambda: schedule.says("MachineReady") == "SlotExhausted")
+    _close_window(pool)
+
+
+def kill_switch(pool: PoolClient, machine: str) -> None:
+    """The kill switch powers the machine off without grace period or drain. Clearing it powers the machine on."""
+    schedule = ScheduleClient(pool)
+    pool.run_protected_pod(f"node-{machine}")
+    schedule.change(killSwitch=True)
+    pool.until("terminated", lambda: schedule.phase == "Terminated")
+    wait_until_off(pool, machine)
+    schedule.change(killSwitch=False)
+    _wait_until_active(pool)
+
+
+def switched_off_and_on(pool: PoolClient, machine: str) -> None:
+    """Disabling the schedule releases the machine, and enabling it claims the machine again."""
+    schedule = ScheduleClient(pool)
+    schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s", schedule={"enabled": False})
+    wait_until_off(pool, machine)
+    pool.until("disabled", lambda: schedule.phase == "Disabled")
+    schedule.change(schedule={"enabled": True})
+    _wait_until_active(pool)
+
+
+def unreadable_for_a_while(pool: PoolClient, machine: str) -> None:
+    """The machine stays on while the schedule is invalid, and follows the schedule once it is fixed."""
+    del machine
+    schedule = ScheduleClient(pool)
+    schedule.change(schedule={"timezone": "Europe/Nowhere"})
+    pool.until("error", lambda: schedule.phase == "Error")
+    pool.settle()
+    assert [str(claim.phase) for claim in pool.claims() if claim.wants_machine] == ["ready"], pool.describe()
+    schedule.change(schedule={**ALWAYS_CLOSED, "timezone": "UTC"}, **_NO_GRACE)
+    _wait_until_unclaimed(pool)
+
+
+def ended_by_hand(pool: PoolClient, machine: str) -> None:
+    """A user deletes the claim during the window, and the machine stays off."""
+    schedule = ScheduleClient(pool)
+    (claim,) = pool.claims()
+    pool.delete_claim(claim, "DeletedByHand")
+    wait_until_off(pool, machine)
+    pool.until("the reason is reported", lambda: schedule.says("Scheduled") == "EndedByHand")
+
+
+def ended_until_the_next_window(pool: PoolClient, machine: str) -> None:
+    """The autoscaler releases the machine during a window. It stays off until the next window."""
+    windows = [_window(pool, 0, 4), _window(pool, 6, 60)]
+    ScheduleClient(pool).define(machine, {"windows": windows})
+    _wait_until_active(pool)
+    (claim,) = pool.claims()
+    pool.delete_claim(claim)
+    wait_until_off(pool, machine)
+    _wait_until_active(pool)
+
+
+def held_by_its_owner(pool: PoolClient, machine: str) -> None:
+    """A window opens while the machine is reclaimed, and a GitOps tool enables the schedule again.
+
+    That does not end the reclaim. The machine is claimed only after its owner returns it.
+    """
+    schedule = ScheduleClient(pool)
+    pool.reclaim(machine)
+    schedule.define(machine, ALWAYS_OPEN)
+    pool.until("the schedule is disabled", lambda: schedule.says("Scheduled") == "EmergencyReclaimDisabledSchedule")
+    schedule.change(schedule={"enabled": True})
+    pool.until("reclaimed", lambda: schedule.says("Scheduled") == "HeldByHand")
+    pool.settle()
+    pool.return_machine(machine)
+    _wait_until_active(pool)
+
+
+def lent_on_demand(pool: PoolClient, machine: str) -> None:
+    """In OnDemand mode the autoscaler claims the machine, and the claim ends when the window closes."""
+    schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_OPEN, mode="OnDemand", **_NO_GRACE)
+    pool.until("waiting for claims", lambda: schedule.says("Scheduled") == "WaitingForClaims")
+    claim = pool.claim(machine)
+    pool.until("ready", lambda: pool.phase(claim) == "ready")
+    _close_window(pool)
+    _wait_until_unclaimed(pool)
+
+
+def deleted_while_it_serves(pool: PoolClient, machine: str) -> None:
+    """The ScheduledMachine is deleted during its window, which also ends its claim."""
+    del machine
+    _delete_schedule(pool)
+
+
+def deleted_in_the_grace(pool: PoolClient, machine: str) -> None:
+    """The ScheduledMachine is deleted during the grace period."""
+    del machine
+    _close_window(pool)
+    pool.until("grace", lambda: ScheduleClient(pool).phase == "ShuttingDown")
+    _delete_schedule(pool)
+
+
+def deleted_in_the_drain(pool: PoolClient, machine: str) -> None:
+    """The ScheduledMachine is deleted during the drain."""
+    _start_blocked_drain(pool, machine)
+    _delete_schedule(pool)
+
+
+def start_in_open_window(pool: PoolClient, machine: str) -> None:
+    """Create an always-open schedule and wait until the machine is ready."""
+    ScheduleClient(pool).define(machine, ALWAYS_OPEN, nodeDrainTimeout=f"{pool.short_delay}s")
+    _wait_until_active(pool)
+
+
+def _start_with_override(pool: PoolClient, machine: str) -> None:
+    """Create an always-closed schedule, open it with an override and wait until the machine is ready."""
+    schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_CLOSED, override=schedule.until(LONG_OVERRIDE, is_open=True))
+    _wait_until_active(pool)
+
+
+def _window(pool: PoolClient, start: int, end: int) -> JsonObject:
+    """Return a window from `start` to `end` minutes from now."""
+    now = pool.now()
+    return {key: f"{now + timedelta(minutes=after):%H:%M}" for key, after in (("from", start), ("to", end))}
+
+
+def _short_delay(pool: PoolClient) -> timedelta:
+    return timedelta(seconds=pool.short_delay)
+
+
+def _close_window(pool: PoolClient) -> None:
+    schedule = ScheduleClient(pool)
+    schedule.override(schedule.until(LONG_OVERRIDE, is_open=False))
+
+
+def _delete_schedule(pool: PoolClient) -> None:
+    schedule = ScheduleClient(pool)
+    schedule.delete()
+    pool.until("the ScheduledMachine is gone", lambda: schedule.current is None)
+    _wait_until_unclaimed(pool)
+
+
+def _start_blocked_drain(pool: PoolClient, machine: str) -> None:
+    """Close the window without a grace period, with a pod that blocks the drain."""
+    pool.run_protected_pod(f"node-{machine}")
+    ScheduleClient(pool).change(**_NO_GRACE)
+    _close_window(pool)
+    _wait_until_unclaimed(pool)
+
+
+def _wait_until_active(pool: PoolClient) -> None:
+    schedule = ScheduleClient(pool)
+    pool.until("active", lambda: schedule.phase == "Active" and schedule.says("MachineReady") == "MachineReady")
+
+
+def _wait_until_unclaimed(pool: PoolClient) -> None:
+    pool.until("no claim requests the machine", lambda: not any(claim.wants_machine for claim in pool.claims()))
+
+
+def wait_until_active_and_ready(pool: PoolClient, machine: str) -> None:
+    """Wait until the schedule is Active and the slot is ready."""
+    _wait_until_active(pool)
+    wait_until_ready(pool, machine)
+
+
+def _off_in_phase(phase: str) -> Callable[[PoolClient, str], None]:
+    def wait(pool: PoolClient, machine: str) -> None:
+        wait_until_off(pool, machine)
+        pool.until(phase, lambda: ScheduleClient(pool).phase == phase)
+
+    return wait
+
+
+def _with_open_window(run: Callable[[PoolClient, str], None], **options: Any) -> Scenario:
+    """Return a scenario that starts with an open window and a ready machine."""
+    return Scenario(run, before=start_in_open_window, **options)
+
+
+SCHEDULE_SCENARIOS: Final = (
+    Scenario(window_opens, wait_for_end=wait_until_active_and_ready),
+    Scenario(window_closes, before=_start_with_override, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(reopens_in_the_grace, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(reopens_in_the_drain, wait_for_end=wait_until_active_and_ready),
+    Scenario(closes_before_the_boot, wait_for_end=wait_until_active_and_ready),
+    Scenario(two_windows_of_a_day, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
+    Scenario(
+        a_machine_that_never_boots,
+        wait_for_end=_off_in_phase("Inactive"),
+        slot={"startup": "fails"},
+        rounds=3,
+        virtual_only=True,
+    ),
+    _with_open_window(kill_switch, wait_for_end=wait_until_active_and_ready),
+    _with_open_window(switched_off_and_on, wait_for_end=wait_until_active_and_ready),
+    _with_open_window(unreadable_for_a_while, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(ended_by_hand, wait_for_end=_off_in_phase("Inactive")),
+    Scenario(ended_until_the_next_window, wait_for_end=wait_until_active_and_ready, virtual_only=True),
+    Scenario(held_by_its_owner, wait_for_end=wait_until_active_and_ready),
+    Scenario(lent_on_demand, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(deleted_while_it_serves),
+    _with_open_window(deleted_in_the_grace),
+    _with_open_window(deleted_in_the_drain),
+)

@@ -1,0 +1,244 @@
+"""A sample homelab with one day of history, for tests of the web UI and the views.
+
+The objects and their status are written directly to a control plane. No operator runs.
+"""
+
+import contextlib
+import json
+import threading
+import urllib.request
+from datetime import UTC, datetime, time, timedelta
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.runtime import StopSignal
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.web.routes import WebUI
+from homelab_autoscaler.web.server import WebServer
+from homelab_autoscaler.web.standalone import standalone_source
+
+API_VERSION = "infra.homecluster.dev/v2alpha1"
+ZONE = "Europe/Berlin"
+INJECTION_PAYLOAD = '"><img src=//evil.example/x onerror=alert(1)></title><script>alert(2)</script>{{7*7}}\n\ndata: x'
+MACHINES = {
+    # name: (pool, watts, sessions as (started, released) in hours ago, current phase)
+    "rack-1": ("rack", 95, [(22, 17.5), (13, 9), (5.5, None)], "ready"),
+    "rack-2": ("rack", 95, [(21.5, 19), (12, 10.5), (1.5, None)], "ready"),
+    "rack-3": ("rack", 140, [(11.5, 10), (0.01, None)], "booting"),
+    "rack-4": ("rack", 140, [(20.5, 19.5), (7, 4)], "off"),
+    "rack-5": ("rack", 180, [(16, 14)], "off"),
+    "desk-1": ("workstations", 60, [(19, 8)], "off"),
+    "desk-2": ("workstations", 110, [(19, None)], "reclaimed"),
+}
+
+
+def hours_ago(now, hours):
+    return format_time(now - timedelta(hours=hours))
+
+
+def slot_status(now, sessions, phase, watts):
+    """Return the status of a slot that was on during the given sessions."""
+    transitions = [(23.99, "off", "")]
+    for start, end in sessions:
+        transitions.append((start, "booting", "StartupJobCreated"))
+        if end or phase != "booting":
+            transitions.append((start - 0.025, "ready", "MachineReady"))
+        if end:
+            transitions += [(end, "draining", "NodeDeleted"), (end - 0.05, "off", "")]
+    if phase == "reclaimed":
+        transitions.append((6, "reclaimed", "EmergencyReclaim"))
+    previous_phases = [None, *(to for _, to, _ in transitions)]
+    entries = [
+        {"at": hours_ago(now, at), "from": previous_phases[n], "to": to, "reason": reason}
+        for n, (at, to, reason) in enumerate(transitions)
+    ]
+    on_seconds, today = (
+        int(sum(start - end for start, end in sessions if end) * 3600),
+        now.astimezone(ZoneInfo(ZONE)).date(),
+    )
+    day = {
+        "onSeconds": on_seconds,
+        "joules": on_seconds * watts,
+        "savedJoules": (86400 - on_seconds) * watts,
+        "measured": False,
+    }
+    hours_today = (now - datetime.combine(today, time(), ZoneInfo(ZONE))) / timedelta(hours=1)
+    on_seconds_today = int(sum(max(0, min(start, hours_today) - end) for start, end in sessions if end) * 3600)
+    days = [{"date": str(today - timedelta(days=days_ago)), **day} for days_ago in range(30, 0, -1)]
+    days.append(
+        {"date": str(today), "onSeconds": on_seconds_today, "joules": on_seconds_today * watts, "measured": False}
+    )
+    open_intervals = {"off": {"state": "off", "watts": 0, "savedWatts": watts}, "reclaimed": {"state": "unknown"}}
+    return {
+        "phase": phase,
+        "lastTransitionTime": entries[-1]["at"],
+        "recentTransitions": entries,
+        "recentActivations": [hours_ago(now, start) for start, _ in sessions],
+        "energy": {
+            "since": hours_ago(now, 31 * 24),
+            "open": {
+                "from": entries[-1]["at"],
+                "source": "declared",
+                **open_intervals.get(phase, {"state": "on", "watts": watts}),
+            },
+            "days": days,
+            "totalJoules": (30 * on_seconds + on_seconds_today) * watts,
+        },
+    }
+
+
+class SampleHomelab:
+    """Creates the sample objects. Needs a control plane that no other test uses."""
+
+    def __init__(self, plane):
+        self.plane, self.now = plane, datetime.now(UTC)
+        plane.install_crds(Path(__file__).parents[2] / "config" / "crd" / "bases")
+        plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
+        tariff = {"pricePerKWh": "0.32", "currency": "EUR", "timeZone": ZONE}
+        for pool in ("rack", "workstations"):
+            self.put("Group", pool, {"health": "healthy"}, spec={"energy": tariff})
+        for name, row in MACHINES.items():
+            self.slot(name, *row)
+        self._create_active_machines()
+        self._create_unavailable_machines()
+
+    def ago(self, hours):
+        return hours_ago(self.now, hours)
+
+    def path(self, kind, version=API_VERSION):
+        namespace_path = "" if (kind, version) == ("Node", "v1") else "/namespaces/homelab"
+        return f"/{'api' if version == 'v1' else 'apis'}/{version}{namespace_path}/{kind.lower()}s"
+
+    def put(self, kind, name, status=None, *, version=API_VERSION, labels=None, **fields):
+        """Create an object and, if given, its status."""
+        body = {"apiVersion": version, "kind": kind, "metadata": {"name": name, "labels": labels or {}}, **fields}
+        created = self.plane.client.create(self.path(kind, version), body)
+        if status:
+            self.report(kind, name, status, version)
+        return created
+
+    def report(self, kind, name, status, version=API_VERSION):
+        """Patch the status of an object."""
+        self.plane.client.patch(f"{self.path(kind, version)}/{name}/status", {"status": status})
+
+    def remove(self, kind, name, version=API_VERSION):
+        self.plane.client.delete(f"{self.path(kind, version)}/{name}")
+
+    def slot(self, name, pool="rack", watts=50, sessions=(), phase="off"):
+        scripts = dict.fromkeys(("startupPodSpec", "shutdownPodSpec"), {"image": "power"})  # noqa: RUF024 - never mutated
+        last = {"name": f"{name}-5d21c0e7", "uid": "gone", "phase": "completed", "call": "IncreaseSize"}
+        status = slot_status(self.now, sessions, phase, watts) | {"lastClaim": last | {"requestedAt": self.ago(13)}}
+        spec = {"kubernetesNodeName": name, "watts": {"idle": watts, "max": 3 * watts}, **scripts}
+        self.put("Node", name, status, labels={names.LABEL_GROUP: pool}, spec=spec)
+        if phase in {"ready", "reclaimed"}:
+            self.put("Node", name, {"conditions": [{"type": "Ready", "status": "True"}]}, version="v1")
+            self.plane.client.patch(f"/api/v1/nodes/{name}", {"spec": {"taints": None}})
+
+    @contextlib.contextmanager
+    def temporary_slot(self):
+        """Create an extra slot that a test may change, and delete it afterwards."""
+        self.slot("visitor")
+        try:
+            yield "visitor"
+        finally:
+            self.remove("Node", "visitor")
+
+    def trouble(self, slot, message, kind="NeedsHuman"):
+        """Set a condition that reports a problem on a slot."""
+        condition = {
+            "type": kind,
+            "status": "True",
+            "reason": kind,
+            "message": message,
+            "lastTransitionTime": self.ago(0.1),
+        }
+        self.report("Node", slot, {"conditions": [condition]})
+
+    def event(self, name, kind, about, reason, message, hours=0.0):
+        involved = {"apiVersion": API_VERSION, "kind": kind, "name": about, "namespace": "homelab"}
+        fields = {"type": "Normal", "reason": reason, "message": message, "lastTimestamp": self.ago(hours)}
+        self.put("Event", name, version="v1", involvedObject=involved, **fields)
+
+    def _create_active_machines(self):
+        for name, phase, hours, spec in (
+            ("rack-1-7f4b9c00", "ready", 5.5, {"call": "IncreaseSize"}),
+            ("rack-2-c81e02aa", "ready", 1.5, {"call": "Manual", "expiresAt": self.ago(-3)}),
+            ("rack-3-19d6f3b4", "booting", 0.01, {"call": "IncreaseSize", "deadlineAt": self.ago(-0.24)}),
+        ):
+            claim_spec = {"slotRef": {"name": name[:6]}, "group": "rack", "requestedAt": self.ago(hours), **spec}
+            self.put("NodeClaim", name, {"phase": phase, "startedAt": self.ago(hours)}, spec=claim_spec)
+            self.event(
+                name, "NodeClaim", name, "StartupJobCreated", f"Job {name[:6]}-startup starts the machine", hours
+            )
+        pod = {"containers": [{"name": "power", "image": "power"}], "restartPolicy": "Never"}
+        interim_types = ["SuccessCriteriaMet"] if self.plane.minor > 30 else []
+        job_conditions = [{"type": kind, "status": "True"} for kind in (*interim_types, "Complete")]
+        done = {
+            "startTime": self.ago(5.5),
+            "completionTime": self.ago(5.49),
+            "succeeded": 1,
+            "conditions": job_conditions,
+        }
+        for slot, status in (("rack-3", None), ("rack-1", done)):
+            labels, spec = {names.LABEL_NODE: slot, names.LABEL_JOB_TYPE: "startup"}, {"template": {"spec": pod}}
+            job = self.put("Job", f"{slot}-startup", status, version="batch/v1", labels=labels, spec=spec)
+        container_status = {
+            "name": "power",
+            "state": {"terminated": {"exitCode": 0, "message": "on: the BMC shows it on\nmore"}},
+        }
+        status, labels = (
+            {"phase": "Succeeded", "containerStatuses": [container_status]},
+            {"controller-uid": job["metadata"]["uid"]},
+        )
+        self.put("Pod", "power", status, version="v1", labels=labels, spec=pod)
+        for number in range(7):
+            self.put("Pod", f"work-{number}", version="v1", spec=pod | {"nodeName": f"rack-{1 + number % 2}"})
+
+    def _create_unavailable_machines(self):
+        self.report("Node", "rack-5", {"lastClaim": {"phase": "failed", "attempt": 3, "streakAt": self.ago(0.1)}})
+        self.trouble("rack-5", "3 boots in a row failed", "Exhausted")
+        reclaim_spec = {
+            "slotRef": {"name": "desk-2"},
+            "reason": "steam runs",
+            "source": "Agent",
+            "requestedAt": self.ago(6),
+        }
+        self.put("NodeReclaim", "desk-2", {"phase": "Held"}, spec=reclaim_spec)
+        opening_hour = (self.now + timedelta(hours=5)).astimezone(ZoneInfo(ZONE)).hour
+        schedule = {"daysOfWeek": ["mon-sun"], "hoursOfDay": [str(opening_hour)], "timezone": ZONE}
+        spec, version = {"slotRef": {"name": "desk-1"}, "schedule": schedule}, ScheduledMachine.resource.api_version
+        self.put("ScheduledMachine", "builds", {"phase": "Inactive"}, version=version, spec=spec)
+
+
+@contextlib.contextmanager
+def serve_web_ui(kubeconfig):
+    """Serve the web UI in this process, as the `dashboard` command does. Yields its origin URL."""
+    with connected(str(kubeconfig)) as (client, _, clock):
+        source, stop = standalone_source(client, "homelab", clock, Settings()), StopSignal()
+        server = WebServer("127.0.0.1:0", WebUI(source).routes)
+        threads = [threading.Thread(target=runnable.run, args=(stop,)) for runnable in (source.cache, server)]
+        for thread in threads:
+            thread.start()
+        try:
+            assert source.cache.wait_for_sync(stop, 60)
+            yield f"http://127.0.0.1:{server.port}"
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
+
+
+def open_url(url):
+    return urllib.request.urlopen(url, timeout=60)
+
+
+def read_url(url):
+    """Fetch a URL. Return parsed JSON for a JSON response and text otherwise."""
+    with open_url(url) as response:
+        return (
+            json.load(response) if response.headers["Content-Type"] == "application/json" else response.read().decode()
+        )

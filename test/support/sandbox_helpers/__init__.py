@@ -1,0 +1,1 @@
+"""Helpers for testing the sandbox control plane: a sample CRD, Jobs, fuzzed objects and raw requests."""

@@ -1,0 +1,66 @@
+"""Runs many fault plans of one scenario quickly by forking the process at each planned write.
+
+Up to its fault, every plan is identical to the clean run, so that part runs only once. Forking is safe only with a
+single thread. If another thread is alive at a write, its plans are run from the beginning instead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import pickle
+import threading
+import time
+from dataclasses import replace
+from typing import TYPE_CHECKING, BinaryIO
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from harness.faults.injector import Fault, WritePoint
+    from harness.faults.plans import FaultPlan
+    from harness.scenarios.lifecycle import Scenario
+    from harness.scenarios.result import ScenarioRun
+
+    from virtual.runner import VirtualRunner
+
+
+class ForkingRunner:
+    """Runs a set of plans for one scenario."""
+
+    def __init__(self, plans: Sequence[FaultPlan]) -> None:
+        self._plans = plans
+        self._runs: dict[FaultPlan, ScenarioRun] = {}
+        self._to_parent: BinaryIO | None = None
+
+    def run(self, runner: VirtualRunner, scenario: Scenario) -> dict[FaultPlan, ScenarioRun]:
+        """Return the run of each plan."""
+        try:
+            run = runner.run(scenario, choose=self._fork_at)
+            if self._to_parent is not None:
+                pickle.dump(replace(run, seconds=time.process_time()), self._to_parent)
+                self._to_parent.close()
+        finally:
+            if self._to_parent is not None:
+                # If the child raised, it sent no result. The parent reruns the plan, which shows the error.
+                os._exit(0)
+        return {plan: self._runs.get(plan) or runner.run(scenario, plan.fault, plan.point) for plan in self._plans}
+
+    def _fork_at(self, point: WritePoint) -> Fault | None:
+        """Fork a child for each plan at this write. Return the plan's fault in a child and None in the parent."""
+        if self._to_parent is not None or threading.active_count() > 1:
+            return None
+        loop = asyncio._get_running_loop()
+        for plan in (plan for plan in self._plans if plan.point == point):
+            read_fd, write_fd = os.pipe()
+            child = os.fork()
+            if not child:
+                asyncio._set_running_loop(loop)  # asyncio resets it after a fork.
+                self._to_parent = os.fdopen(write_fd, "wb")
+                return plan.fault
+            os.close(write_fd)
+            with os.fdopen(read_fd, "rb") as pipe:
+                if pickled := pipe.read():
+                    self._runs[plan] = pickle.loads(pickled)
+            os.waitpid(child, 0)
+        return None

@@ -1,0 +1,258 @@
+"""Runs a scenario deterministically on virtual time.
+
+Unlike `harness.scenarios.runner`, this does not exercise the runtime's threads, queues, caches or leader election. In
+exchange, a fault plan takes a fraction of a second.
+"""
+
+from __future__ import annotations
+
+import time
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any
+
+import structlog
+from capi.runner import run_capi_scenario
+from capi.scenarios import CapiScenario
+from harness import monitors
+from harness.faults.injector import FaultInjector, NameNormalizer
+from harness.faults.oracle import compute_outcome
+from harness.monitors.base import RunHistory, TargetRead
+from harness.pool import PoolClient
+from harness.record import PowerChange, PowerCommand, RunRecord, change_from_write
+from harness.scenarios.lifecycle import wait_until_off
+from harness.scenarios.result import CANARY_PASSWORD, ScenarioRun
+
+from homelab_api.core import Secret
+from homelab_autoscaler.provider.errors import CallError
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.drivers import redfish_slot_spec
+from virtual.operator import OperatorKilled
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from harness.faults.injector import Fault, WritePoint, WriteRequest
+    from harness.scenarios.lifecycle import Scenario
+
+    from homelab_autoscaler.runtime import Client
+    from kube_sandbox.apiserver.request import User
+
+    Choice = Callable[[WritePoint], Fault | None] | None
+
+MACHINE = "lab-m"
+IDLE_SECONDS = 330.0
+"""Seconds without a write after which a clean run is finished. Longer than the idle resync."""
+IDLE_SECONDS_AFTER_FAULT = 130.0
+"""The same for a faulted run. It only has to exceed the two minutes that a power-off takes to settle."""
+RESTART_SECONDS = 2.0
+"""Seconds until a killed operator is restarted."""
+
+
+class FaultyCluster(VirtualCluster):
+    """A virtual cluster that injects a fault at one write of its first operator."""
+
+    def __init__(self, fault: Fault | None, at: int | WritePoint, *, armed: bool) -> None:
+        super().__init__()
+        # Disable the power status probe. It runs minutes after an operation, which is after a faulted run has ended.
+        self.settings = self.settings.model_copy(update={"probe_after": 0.0})
+        self.names = NameNormalizer(NAMESPACE)
+        self.injectors: list[FaultInjector] = []
+        self.record = RunRecord(NAMESPACE)
+        self._fault, self._at, self._armed = fault, at, armed
+        self.observe: Callable[[WriteRequest], None] = lambda _: None
+
+    def _client(self, user: User, clock: Any) -> Client:
+        client = super()._client(user, clock)
+        if user.name != "system:serviceaccount:homelab:manager":
+            return client
+        is_first = not self.injectors
+        author = f"manager-{self._start_count}/{self._start_count}"
+        injector = FaultInjector(
+            client.transport,
+            lambda: None,
+            self._fault if is_first else None,
+            self._at,
+            self.names if is_first else NameNormalizer(NAMESPACE),
+            author=lambda: author,
+            now=self.time.now,
+            death=OperatorKilled,
+            armed=self._armed,
+        )
+        injector.observe = self._notify_observer
+        self.injectors.append(injector)
+        client.transport = injector  # type: ignore[assignment]
+        return client
+
+    def _notify_observer(self, write: WriteRequest) -> None:
+        self.observe(write)
+
+    def start_recording(self) -> None:
+        """Record all writes from now on."""
+        self.plane.server.writes.subscribe(self._record_write)
+
+    def _record_write(self, write: Any) -> None:
+        change = change_from_write(write)
+        is_relevant = change is not None and (write.namespace == NAMESPACE or change.name == f"node-{MACHINE}")
+        if change is not None and is_relevant:
+            self.record.add(change, is_activity=change.kind not in {"lease", "event"})
+
+    def operator_write_count(self) -> int:
+        """Return the number of writes by all operator instances so far."""
+        return sum(len(injector.writes) for injector in self.injectors)
+
+    def is_operator_dead(self) -> bool:
+        return self.injectors[-1].dead
+
+
+class VirtualPool(PoolClient):
+    """A pool client whose waits advance virtual time and restart a killed operator."""
+
+    short_delay = 10
+
+    def __init__(self, cluster: FaultyCluster) -> None:
+        self.clock = cluster.clock
+        self.client = cluster.client
+        self.namespace = NAMESPACE
+        self.settings = cluster.settings
+        self.targets: list[TargetRead] = []
+        self._cluster = cluster
+
+    def until(self, what: str, predicate: Callable[[], bool], limit: float = 7200) -> None:
+        end = self.clock.monotonic() + limit
+        changed = self._cluster.record.changed
+        changed.set()
+        while True:
+            self._restart_if_killed()
+            if changed.is_set():
+                changed.clear()
+                self._sample_target(settled=False)
+                if predicate():
+                    return
+            assert self.clock.monotonic() < end, f"not within {limit:g} s: {what}\n{self._cluster.describe()}"
+            self._cluster.run(1)
+
+    def settle(self, seconds: float = 5.0) -> None:
+        """Advance time until the operator has not written anything for `seconds`."""
+        for _ in range(20):
+            self._restart_if_killed()
+            before = self._cluster.operator_write_count()
+            self._cluster.run(seconds)
+            if not self._cluster.is_operator_dead() and self._cluster.operator_write_count() == before:
+                self._sample_target(settled=True)
+                return
+        raise AssertionError(f"the operator never becomes idle\n{self._cluster.describe()}")
+
+    def after_write(self, matches: Callable[[WriteRequest], bool], action: Callable[[], object]) -> None:
+        """Call `action` once, right after the first successful operator write that matches."""
+
+        def on_write(write: WriteRequest) -> None:
+            if write.status < 300 and matches(write):
+                self._cluster.observe = lambda _: None
+                action()
+
+        self._cluster.observe = on_write
+
+    def send_manual_command(self, command: str) -> None:
+        """Send a manual power command to the machine."""
+        self._cluster.call_in_loop(lambda: self._cluster.at(MACHINE).command(command, "hand"))
+
+    def _restart_if_killed(self) -> None:
+        if self._cluster.is_operator_dead():
+            self._cluster.run(RESTART_SECONDS)
+            self._cluster.restart()
+
+    def _sample_target(self, *, settled: bool) -> None:
+        if self._cluster.is_operator_dead():
+            return
+        try:
+            self.targets.append(TargetRead(self.clock.now(), self._cluster.target(), settled))
+        except CallError:
+            return
+
+
+class VirtualRunner:
+    """A `ScenarioRunner` that uses virtual time."""
+
+    supports_concurrency = False
+
+    def run(
+        self, scenario: Scenario, fault: Fault | None = None, at: int | WritePoint = 0, choose: Choice = None
+    ) -> ScenarioRun:
+        """Run a scenario. See `ScenarioRunner`, and `FaultInjector` for `choose`."""
+        started = time.process_time()
+        config = structlog.get_config()
+        structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(50))
+        try:
+            if isinstance(scenario, CapiScenario):
+                return run_capi_scenario(scenario, fault, at, choose)
+            return self._run_slot_scenario(scenario, fault, at, choose, started)
+        finally:
+            structlog.configure(**config)
+
+    def _run_slot_scenario(
+        self, scenario: Scenario, fault: Fault | None, at: int | WritePoint, choose: Choice, started: float
+    ) -> ScenarioRun:
+        failure, ended_at = "", None
+        with FaultyCluster(fault, at, armed=scenario.before is None) as cluster:
+            cluster.start_recording()
+            pool = VirtualPool(cluster)
+            secret = {"metadata": {"name": "bmc", "namespace": NAMESPACE}}
+            cluster.client.create_json(
+                Secret, {**secret, "data": Secret.encode({"password": CANARY_PASSWORD.encode()})}, NAMESPACE
+            )
+            cluster.group(**scenario.group)
+            cluster.start()
+            first_injector = cluster.injectors[0]
+            first_injector.choose = choose
+            cluster.machine(MACHINE, slot=_slot_spec(scenario), boot_seconds=10.0, **scenario.machine)
+            if scenario.slot.get("startup") == "fails":
+                cluster.script("on", MACHINE, sends=0, code=1)
+            if scenario.before is not None:
+                scenario.before(pool, MACHINE)
+                pool.settle()
+                first_injector.armed = True
+            try:
+                scenario.run(pool, MACHINE)
+                (scenario.wait_for_end or wait_until_off)(pool, MACHINE)
+                pool.settle(IDLE_SECONDS_AFTER_FAULT if first_injector.triggered.is_set() else IDLE_SECONDS)
+                ended_at = cluster.time.now()
+            except AssertionError as error:
+                failure = str(error)
+                if cluster.operator is not None:
+                    cluster.operator.bugs.clear()
+            record = cluster.record
+            for entry in cluster.room.ledger.entries():
+                record.add(PowerCommand.of(entry))
+            for changed_at, power in cluster.at(MACHINE).history:
+                record.add(PowerChange(changed_at, MACHINE, power.value))
+        history = RunHistory(
+            entries=record.entries(),
+            settings=cluster.settings,
+            requests=[write for injector in cluster.injectors for write in injector.writes],
+            targets=pool.targets,
+            logs=[event.message for event in cluster.reported],
+            fault_at=first_injector.fault_at,
+            ended_at=ended_at,
+            canary=CANARY_PASSWORD,
+            converged_within=timedelta(hours=2),
+        )
+        return ScenarioRun(
+            outcome=None if failure else compute_outcome(record, cluster.names),
+            points=[write.point for write in first_injector.writes if write.point is not None],
+            violations=monitors.check(history),
+            failure=failure,
+            triggered=first_injector.triggered.is_set(),
+            seconds=time.process_time() - started,
+        )
+
+
+def _slot_spec(scenario: Scenario) -> dict[str, object]:
+    if scenario.slot.get("driver"):
+        return redfish_slot_spec(MACHINE, **scenario.slot.get("power", {}))
+    volumes = [{"name": "bmc", "mountPath": "/etc/bmc", "secretName": "bmc"}]
+
+    def pod(command: str) -> dict[str, object]:
+        common = {"ttlSecondsAfterFinished": 86400, "volumes": volumes}
+        return {"image": "power", "command": [command, MACHINE], **common}
+
+    return {"startupPodSpec": pod("on"), "shutdownPodSpec": pod("off")}

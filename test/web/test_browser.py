@@ -1,0 +1,186 @@
+"""The web UI in Chromium. Set SCREENSHOTS to a folder to write the screenshots for the documentation."""
+
+import contextlib
+import importlib
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+from sample_homelab import INJECTION_PAYLOAD, MACHINES, ZONE, open_url, serve_web_ui
+
+from kube_sandbox.testing.sync import eventually
+
+pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
+
+MACHINE = "/dashboard/machines/homelab"
+SCREENSHOT_FILES = {
+    ("pool", "light"): "page.png",
+    ("pool", "dark"): "page-dark.png",
+    ("machine", "light"): "page-machine.png",
+}
+# A headless browser never hides a tab, so this script simulates it.
+HIDE = """hidden => {
+  Object.defineProperty(document, "hidden", { value: hidden, configurable: true });
+  document.dispatchEvent(new Event("visibilitychange"));
+}"""
+
+
+def playwright_api():
+    """Import Playwright on first use. Only `make test-page` installs it, but every test run collects this file."""
+    return importlib.import_module("playwright.sync_api")
+
+
+def expect(*arguments):
+    return playwright_api().expect(*arguments)
+
+
+@pytest.fixture(scope="module")
+def chromium():
+    path = shutil.which("chromium")
+    assert path, "these tests need Chromium: `make test-page` installs it"
+    api = playwright_api()
+    api.expect.set_options(timeout=60_000)
+    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
+        yield browser
+
+
+@pytest.fixture
+def window(chromium):
+    """A browser context that fails the test on a request to another host, a script error or a CSP violation."""
+    problems = []
+    with chromium.new_context(
+        timezone_id=ZONE, locale="en-GB", permissions=["clipboard-read", "clipboard-write"]
+    ) as context:
+        context.set_default_timeout(60_000)
+        context.on("request", lambda sent: sent.url.startswith("http://127.0.0.1:") or problems.append(sent.url))
+        context.on("weberror", lambda failed: problems.append(failed.error))
+        context.on("console", lambda line: "Content Security Policy" in line.text and problems.append(line.text))
+        yield context
+    assert problems == []
+
+
+def open_tab(window, url, state="live"):
+    page = window.new_page()
+    page.goto(url)
+    expect(page.locator("#live")).to_have_text(state)
+    return page
+
+
+def row(page, name):
+    return page.locator(f'[id="row/homelab/{name}"]')
+
+
+@pytest.mark.parametrize(("name", "path"), [("pool", "/"), ("machine", f"{MACHINE}/rack-1")])
+def test_pages_fit_and_are_accessible_in_both_themes_at_all_widths(window, origin, name, path):
+    page, backgrounds, font_sizes = open_tab(window, origin + path), set(), {}
+    for theme, width in (("light", 1360), ("dark", 1360), ("light", 360), ("dark", 2560)):
+        page.emulate_media(color_scheme=theme)
+        page.set_viewport_size({"width": width, "height": 900})
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
+        backgrounds.add(page.evaluate("getComputedStyle(document.body).backgroundColor"))
+        font_sizes[width] = page.evaluate("parseFloat(getComputedStyle(document.body).fontSize)")
+        if width < 2560:
+            accessibility = importlib.import_module("axe_playwright_python.sync_playwright").Axe().run(page)
+            assert accessibility.violations_count == 0, accessibility.generate_report()
+        if (folder := os.environ.get("SCREENSHOTS")) and width == 1360 and (name, theme) in SCREENSHOT_FILES:
+            page.screenshot(path=Path(folder, SCREENSHOT_FILES[name, theme]), full_page=True)
+    assert len(backgrounds) == 2
+    assert font_sizes[2560] > 1.5 * font_sizes[360]
+
+
+def test_pages_are_complete_without_javascript(chromium, origin):
+    with chromium.new_context(java_script_enabled=False) as window:
+        page = window.new_page()
+        page.goto(origin)
+        expect(page.locator(".machines tbody a")).to_have_text(list(MACHINES))
+        expect(page.locator("#totals b")).to_contain_text(["3", "3", "1", "1", "330 W", "kWh", "kWh"])
+        expect(row(page, "rack-1").locator("td")).to_contain_text(["ready", "the autoscaler, 4 pods", "95 W declared"])
+        expect(row(page, "rack-1").locator("path")).to_have_class(["off", "ready", "draining", "booting"])
+        expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+deadline [\d :-]+ UTC"))
+        expect(row(page, "desk-1")).to_contain_text("schedule opens")
+        expected = {"refusals": "3 boots in a row", "reclaims": "steam runs", "schedules": "builds", "events": "rack-3"}
+        for part, text in expected.items():
+            expect(page.locator(f"#{part}:visible")).to_contain_text(text)
+        row(page, "rack-1").get_by_role("link").click()
+        expected = {"facts": "row 6", "boots": "after 90 s", "jobs": "the BMC shows it on", "claims": "rack-1-5d21c0e7"}
+        for part, text in (expected | {"energy": "EUR", "events": "rack-1-startup"}).items():
+            expect(page.locator(f"#{part}:visible")).to_contain_text(text)
+        assert page.locator(".band title").count() >= page.locator("#transitions li").count() - 1 == 10
+        assert page.locator("[style], button:visible").count() == 0
+
+
+def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
+    page = open_tab(window, origin)
+    expect(row(page, "rack-2")).to_contain_text("ends in 3 h")
+    for key in ("Tab", "Tab", "Tab", "Enter"):
+        page.keyboard.press(key)
+    page.wait_for_url(f"**{MACHINE}/rack-1")
+    expect(page.locator("#live")).to_have_text("live")
+    for key in ("Tab", "Tab", "Tab", "Enter"):
+        page.keyboard.press(key)
+    copied = eventually(lambda: page.evaluate("navigator.clipboard.readText()"), "something is copied")
+    assert copied == "homelab-autoscaler unclaim rack-1 -n homelab"
+
+
+def test_tabs_share_one_stream_and_a_hidden_tab_hands_it_over(window, origin, homelab):
+    streams = []
+    window.on("request", lambda sent: sent.url.endswith("/stream") and streams.append(sent))
+    pool, machine = open_tab(window, origin), open_tab(window, f"{origin}{MACHINE}/visitor")
+    expect(machine.locator("h1")).to_have_text("No such machine")
+    row(pool, "rack-2").get_by_role("link").focus()
+    with homelab.temporary_slot() as slot:
+        expect(row(pool, slot)).to_be_visible()
+        homelab.trouble(slot, "the first word")
+        expect(row(pool, slot)).to_contain_text("the first word")
+        expect(machine.locator(".lead")).to_contain_text("the first word")
+        assert pool.evaluate("document.activeElement.textContent") == "rack-2"
+        assert [stream.frame.page for stream in streams] == [pool]
+        with pool.expect_event("requestfailed", lambda sent: sent == streams[0]):
+            pool.evaluate(HIDE, True)
+        homelab.trouble(slot, "the second word")
+        expect(machine.locator(".lead")).to_contain_text("the second word")
+        expect(row(pool, slot)).to_contain_text("the first word")
+        pool.evaluate(HIDE, False)
+        expect(row(pool, slot)).to_contain_text("the second word")
+        assert [stream.frame.page for stream in streams] == [pool, machine]
+    expect(row(pool, slot)).to_have_count(0)
+
+
+def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, request):
+    page = open_tab(window, origin)
+
+    def assert_rendered_as_text(*parts):
+        for part in parts:
+            expect(page.locator(part)).to_contain_text(INJECTION_PAYLOAD)
+        assert page.locator("main img, body script").count() == 0
+
+    with homelab.temporary_slot() as slot:
+        expect(row(page, slot)).to_be_visible()
+        homelab.report(
+            "Node", slot, {"recentTransitions": [{"at": homelab.ago(1), "to": "off", "reason": INJECTION_PAYLOAD}]}
+        )
+        homelab.trouble(slot, INJECTION_PAYLOAD)
+        homelab.event("hostile", "Group", INJECTION_PAYLOAD, "<b>", INJECTION_PAYLOAD)
+        request.addfinalizer(lambda: homelab.remove("Event", "hostile", "v1"))
+        assert_rendered_as_text("#refusals", "#events")
+        page.reload()
+        assert_rendered_as_text("#refusals", "#events")
+        page.goto(f"{origin}{MACHINE}/{slot}")
+        assert_rendered_as_text("#facts", "#transitions", ".band title")
+    page.goto(f"{origin}{MACHINE}/</title><img src=x>")
+    expect(page.locator("main")).to_contain_text("</title><img src=x>")
+    assert page.locator("img").count() == 1
+
+
+def test_page_polls_when_streams_are_full_and_warns_when_the_server_is_down(window, homelab):
+    window.clock.install()
+    with serve_web_ui(homelab.plane.kubeconfig) as origin, contextlib.ExitStack() as others:
+        for _ in range(32):
+            others.enter_context(open_url(f"{origin}/dashboard/stream"))
+        page = open_tab(window, origin, "reloads every 15 s")
+        with homelab.temporary_slot() as slot:
+            homelab.plane.eventually(lambda: window.clock.run_for(3000) or row(page, slot).count(), "a reload")
+    badge = page.locator("#live")
+    homelab.plane.eventually(lambda: window.clock.run_for(3000) or "no connection" in badge.inner_text(), "a warning")

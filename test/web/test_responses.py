@@ -1,0 +1,166 @@
+"""Responses of the web UI and the JSON API, tested without a browser."""
+
+import json
+import re
+import shlex
+import threading
+from pathlib import Path
+from urllib.error import HTTPError
+from urllib.parse import urlsplit
+
+import jinja2
+import jsonschema_rs
+import pytest
+import yaml
+from doc_snippets import DOCS, code_blocks
+from sample_homelab import ZONE, open_url, read_url, serve_web_ui
+
+from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
+from homelab_simulation.demo.processes import ChildProcesses
+
+SCHEMA = json.loads((DOCS / "api-v1.schema.json").read_text())
+PATHS = {"Summary": "summary", "Pool": "pool", "Machine": "machines/homelab/rack-1"}
+
+
+def fetch_validated_documents(origin):
+    for name, path in PATHS.items():
+        document = read_url(f"{origin}/api/v1/{path}")
+        jsonschema_rs.validate({"$defs": SCHEMA["$defs"], "$ref": f"#/$defs/{name}"}, document, validate_formats=True)
+        assert (document["apiVersion"], document["at"][-1]) == ("v1", "Z")
+        yield document
+
+
+def kubeconfig_for_slots_only(homelab, user, *verbs):
+    """Return a kubeconfig for a user who has the given verbs on slots and no other permissions."""
+    rbac = "rbac.authorization.k8s.io"
+    rules = [{"apiGroups": ["infra.homecluster.dev"], "resources": ["nodes"], "verbs": verbs}]
+    homelab.put("Role", user, version=f"{rbac}/v1", rules=rules)
+    role, subject = ({"apiGroup": rbac, "kind": kind, "name": user} for kind in ("Role", "User"))
+    homelab.put("RoleBinding", user, version=f"{rbac}/v1", roleRef=role, subjects=[subject])
+    user_api = homelab.plane.api(user)
+    homelab.plane.eventually(lambda: user_api.request("GET", homelab.path("Node")).status == 200, "the role counts")
+    return homelab.plane.kubeconfig_of(user, namespace="homelab")
+
+
+def wait_for_origin(homelab, children, dashboard):
+    """Wait for the `dashboard` command to print its URL, and return the origin."""
+    url = homelab.plane.eventually(
+        lambda: children.check() or re.search(r"http://[^/]+(?=/)", dashboard.tail()), "a URL"
+    )
+    return url[0]
+
+
+def test_json_matches_its_schema_and_the_status_command(origin, homelab):
+    summary, pool, machine = fetch_validated_documents(origin)
+    counted = {"machines": 7, "on": 3, "off": 3, "wanted": 3, "free": 1, "exhausted": 1, "refusing": 1, "watts": 330}
+    assert summary.items() >= (counted | {"timeZone": ZONE, "energySource": "declared", "stale": False}).items()
+    assert summary["costToday"] == pytest.approx(0.32 * summary["kwhToday"])
+    assert not re.search("rack|desk|homelab|builds", json.dumps(summary))
+    with connected(str(homelab.plane.kubeconfig)) as (client, _, clock):
+        status = [
+            (view.slot, view.power, view.reason)
+            for view in summarize_slots(read_pool_snapshot(client, "homelab", clock))
+        ]
+    assert [(one["name"], one["power"], one["why"]) for one in pool["machines"]] == status
+    assert [job["end"] for job in machine["jobs"]] == ["on: the BMC shows it on"]
+    assert [(boot["seconds"], boot["ready"]) for boot in machine["boots"]] == [(90, True)] * 3
+    assert read_url(f"{origin}/api/v1/schema") == SCHEMA
+    for path in ("api/v1/machines/homelab/x", "api/v1/x", "dashboard/machines/x", "dashboard/static/../site.py"):
+        with pytest.raises(HTTPError, match="404") as error:
+            read_url(f"{origin}/{path}")
+        error.value.close()
+
+
+def test_documented_home_assistant_and_homepage_snippets_find_their_values(origin):
+    loader = type("Loader", (yaml.SafeLoader,), {})
+    loader.add_constructor("!secret", lambda *_: "")
+    assistant, homepage = (yaml.load(text, loader) for text in code_blocks("page.md", "yaml"))
+    (rest,) = assistant["rest"]
+    response = read_url(origin + urlsplit(rest["resource"]).path)
+
+    def value(template, data):
+        return jinja2.Template(template, undefined=jinja2.StrictUndefined).render(value_json=data)
+
+    for sensor in rest["sensor"]:
+        assert float(value(sensor["value_template"], response)) > 0
+        assert [value(sensor["availability"], data) for data in (response, dict.fromkeys(response))] == [
+            "True",
+            "False",
+        ]
+        assert (sensor["state_class"] == "total_increasing") == ("energyKWhTotal" in sensor["value_template"])
+    widget = homepage[0]["Homelab"][0]["Machines"]["widget"]
+    response = read_url(origin + urlsplit(widget["url"]).path)
+    assert [type(response[mapping["field"]]) in {int, float} for mapping in widget["mappings"]] == [True] * 4
+
+
+@pytest.mark.slow
+def test_dashboard_shows_resources_that_the_user_cannot_list_as_unknown(homelab, tmp_path):
+    with ChildProcesses(tmp_path) as children:
+        dashboard = children.start(
+            "desk", ["dashboard", f"--kubeconfig={kubeconfig_for_slots_only(homelab, 'guest', 'list', 'watch')}"]
+        )
+        url = wait_for_origin(homelab, children, dashboard)
+        summary, pool, machine = fetch_validated_documents(url)
+        assert summary["machines"] == 7
+        assert {summary[name] for name in ("on", "off", "wanted", "free", "refusing", "kwhToday")} == {None}
+        assert {pool[name] for name in ("events", "reclaims", "schedules")} == {None}
+        assert {machine[name] for name in ("facts", "jobs", "claims")} == {None}
+        assert (machine["machine"]["power"], machine["machine"]["why"]) == (None, "who asked for it was not read")
+        assert len(pool["leftOut"]) == 8
+        for text in (dashboard.tail(), read_url(url), read_url(f"{url}/dashboard/machines/homelab/rack-1")):
+            assert f"since you cannot list them: {', '.join(pool['leftOut'])}" in text
+        with open_url(f"{url}/dashboard/stream") as stream:
+            assert stream.readline() == b"event: change\n"
+            dashboard.process.terminate()
+            assert dashboard.process.wait(60) == 0
+
+
+def test_resources_that_cannot_be_watched_are_reported_as_stale(homelab):
+    with serve_web_ui(kubeconfig_for_slots_only(homelab, "lister", "list")) as origin:
+        homelab.plane.eventually(lambda: read_url(f"{origin}/api/v1/summary")["stale"], "stale")
+        homelab.plane.eventually(lambda: "may be old" in read_url(origin), "a warning")
+
+
+def test_change_streams_one_row_and_update_thread_runs_only_with_clients(homelab):
+    def running():
+        return [thread for thread in threading.enumerate() if thread.name == "page/live"]
+
+    with homelab.temporary_slot() as slot, serve_web_ui(homelab.plane.kubeconfig) as origin:
+        read_url(origin)
+        assert not running()
+        with open_url(f"{origin}/dashboard/stream") as one, open_url(f"{origin}/dashboard/stream") as other:
+            rows = []
+            # At the start of a minute all rows are rendered, so try several times.
+            for word in ("first word", "second word", "third word"):
+                homelab.trouble(slot, word)
+                (received,) = {next(line for line in stream if word.encode() in line) for stream in (one, other)}
+                rows.append([key for key in json.loads(received[6:])["parts"] if key.startswith("row/")])
+            assert ["row/homelab/visitor"] in rows
+            assert len(running()) == 1
+        homelab.plane.eventually(lambda: not running(), "the thread ends")
+
+
+@pytest.mark.slow
+def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path):
+    config = yaml.safe_load(Path(homelab.plane.kubeconfig).read_text("utf-8"))
+    config["contexts"].append(config["contexts"][0] | {"name": "it's $(mine)"})
+    (file := tmp_path / "other cluster").write_text(yaml.safe_dump(config))
+    flags = ["-n", "homelab", f"--kubeconfig={file}", "--context=it's $(mine)"]
+    with ChildProcesses(tmp_path) as children:
+        dashboard = children.start("desk", ["dashboard", "--address=127.0.0.1:0", *flags])
+        lines = read_url(f"{wait_for_origin(homelab, children, dashboard)}/api/v1/{PATHS['Machine']}")["commands"]
+    expected = [["homelab-autoscaler", verb, "rack-1", *flags] for verb in ("unclaim", "explain")]
+    assert [shlex.split(line) for line in lines] == expected
+
+
+@pytest.mark.parametrize("at", ["9999-12-31T23:59:59-12:00", "0001-01-01T00:00:01+12:00"])
+def test_extreme_timestamps_in_one_slot_do_not_break_any_page(homelab, at):
+    last = {"phase": "failed", "attempt": 9, "streakAt": at}
+    forged = {"lastClaim": last, "lastTransitionTime": at, "recentTransitions": [{"at": at, "to": "off"}]}
+    with homelab.temporary_slot() as slot:
+        homelab.report("Node", slot, forged)
+        with serve_web_ui(homelab.plane.kubeconfig) as origin:
+            for path in ("", f"dashboard/machines/homelab/{slot}", "api/v1/pool", f"api/v1/machines/homelab/{slot}"):
+                assert slot in str(read_url(f"{origin}/{path}"))
