@@ -88,6 +88,7 @@ nav:
       - power-words.md
       - reasons/README.md
   - Reference:
+      - glossary.md
       - api-reference.md
       - cli.md
       - settings.md
@@ -96,6 +97,19 @@ nav:
       - behaviour-state.md
       - numbers.md
       - CHANGELOG.md
+  - Design:
+      - design/index.md
+      - design/claims.md
+      - design/decision-table.md
+      - design/state-machine.md
+      - design/crash-safety.md
+      - design/schedules.md
+      - design/reclaim.md
+      - design/power-drivers.md
+      - design/provider.md
+      - design/energy.md
+      - design/runtime.md
+      - design/decisions.md
   - Develop:
       - CONTRIBUTING.md
       - architecture.md
