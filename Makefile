@@ -177,7 +177,7 @@ real-server: $(TEST_ENV)
 test-chart: real-server $(INSTALLED)-chart ## Test the Helm chart on the sandbox and a real API server (needs micromamba)
 	@test -x $(HELM)/bin/helm || $(CONDA) $(HELM) --no-deps kubernetes-helm=4.2.0
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_released.py -k test_a_release
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart/test_release_lifecycle.py -k test_a_release
 
 .PHONY: test-page
 test-page: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chromium; SCREENSHOTS=docs updates the screenshots)

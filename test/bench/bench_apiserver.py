@@ -1,8 +1,7 @@
-"""The embedded API server: start, throughput on one core, lists, watch fan-out, memory.
+"""Benchmark the embedded API server: startup, single-core throughput, lists, watch fan-out and memory.
 
-Run: python test/bench/bench_apiserver.py. The server is a process of its own, pinned to one core; the load comes from
-this process over 16 keep-alive connections. On a busy machine look at the figures per second of the server's CPU time.
-Prints numbers; asserts nothing.
+Run: python test/bench/bench_apiserver.py. The server runs in its own process, pinned to one core, and receives load
+over 16 keep-alive connections. On a busy computer, use the rates per second of server CPU time.
 """
 
 from __future__ import annotations
@@ -27,13 +26,13 @@ CONNECTIONS = 16
 OBJECT = {"metadata": {"labels": {"app": "bench"}}, "data": {f"key-{number}": "v" * 40 for number in range(12)}}
 
 
-def named(name: str) -> dict[str, object]:
-    """A ConfigMap of about 1 KB as it is stored."""
+def config_map(name: str) -> dict[str, object]:
+    """Return a ConfigMap that takes about 1 KB when stored."""
     return {**OBJECT, "metadata": {**OBJECT["metadata"], "name": name}}
 
 
-def machine() -> str:
-    """What the figures were measured on."""
+def describe_host() -> str:
+    """Describe the computer that runs the benchmark."""
     model = next(
         (
             line.partition(":")[2].strip()
@@ -51,13 +50,13 @@ def cpu_seconds(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def resident(pid: int) -> float:
-    """Resident memory in MiB."""
+def resident_mib(pid: int) -> float:
+    """Return the resident memory in MiB."""
     return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 2**20
 
 
-async def started_in_process() -> float:
-    """Milliseconds from nothing to a listening server, without imports."""
+async def measure_startup() -> float:
+    """Return the median milliseconds until a new server listens, excluding imports."""
     times = []
     for _ in range(7):
         begin = time.perf_counter()
@@ -68,12 +67,12 @@ async def started_in_process() -> float:
     return statistics.median(times)
 
 
-async def listed(count: int) -> float:
-    """Milliseconds for a list, without a network."""
+async def measure_list(count: int) -> float:
+    """Return the median milliseconds to list `count` objects in process."""
     server = ApiServer()
     client = server.local()
     for number in range(count):
-        await client.create(MAPS, named(f"c{number}"))
+        await client.create(MAPS, config_map(f"c{number}"))
     times = []
     for _ in range(30):
         begin = time.perf_counter()
@@ -83,8 +82,8 @@ async def listed(count: int) -> float:
     return statistics.median(times)
 
 
-async def fanned_out(watchers: int, events: int) -> tuple[int, float]:
-    """How many deliveries were lost, and deliveries per second."""
+async def measure_fan_out(watchers: int, events: int) -> tuple[int, float]:
+    """Return the number of lost watch events and the deliveries per second."""
     server = ApiServer()
     client = server.local()
     start = (await client.list(MAPS))["metadata"]["resourceVersion"]
@@ -103,22 +102,22 @@ async def fanned_out(watchers: int, events: int) -> tuple[int, float]:
     await asyncio.sleep(0.1)
     begin = time.perf_counter()
     for number in range(events):
-        await client.create(MAPS, named(f"c{number}"))
+        await client.create(MAPS, config_map(f"c{number}"))
     seen = await asyncio.gather(*tasks)
     elapsed = time.perf_counter() - begin
     await server.stop()
     return watchers * events - sum(seen), sum(seen) / elapsed
 
 
-class Load:
-    """Requests over keep-alive connections, as fast as answers come."""
+class LoadGenerator:
+    """Sends requests over keep-alive connections as fast as the server responds."""
 
     def __init__(self, url: str) -> None:
         parts = urllib.parse.urlsplit(url)
         self._host, self._port = parts.hostname, parts.port
 
     async def run(self, requests: list[bytes]) -> float:
-        """Send all requests; returns the seconds that it took."""
+        """Send all requests and return the elapsed seconds."""
         shares = [requests[index::CONNECTIONS] for index in range(CONNECTIONS)]
         begin = time.perf_counter()
         await asyncio.gather(*(self._connection(share) for share in shares))
@@ -138,7 +137,7 @@ class Load:
 
 
 def request(method: str, path: str, body: object = None) -> bytes:
-    """One HTTP request as bytes."""
+    """Encode an HTTP request."""
     data = b"" if body is None else orjson.dumps(body)
     head = f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nUser-Agent: bench/1\r\nContent-Length: {len(data)}\r\n"
     return f"{head}Content-Type: application/json\r\n\r\n".encode() + data
@@ -156,10 +155,10 @@ def measure_process() -> None:
         os.sched_setaffinity(process.pid, {cores[0]})
         with contextlib.suppress(OSError):
             os.sched_setaffinity(0, set(cores[1:]) or set(cores))
-        print(f"memory idle                  {resident(process.pid):8.0f} MiB")
-        load = Load(url)
+        print(f"memory idle                  {resident_mib(process.pid):8.0f} MiB")
+        load = LoadGenerator(url)
         figures = [
-            ("creates", [request("POST", MAPS, named(f"c{number}")) for number in range(10_000)]),
+            ("creates", [request("POST", MAPS, config_map(f"c{number}")) for number in range(10_000)]),
             ("GETs", [request("GET", f"{MAPS}/c{number}") for number in range(10_000)]),
         ]
         for what, requests in figures:
@@ -168,7 +167,7 @@ def measure_process() -> None:
             used = cpu_seconds(process.pid) - before
             rate, rate_cpu = len(requests) / elapsed, len(requests) / used
             print(f"{what:8} over HTTP           {rate:8.0f} /s   ({rate_cpu:.0f} per second of the server's CPU time)")
-        print(f"memory with 10,000 objects   {resident(process.pid):8.0f} MiB")
+        print(f"memory with 10,000 objects   {resident_mib(process.pid):8.0f} MiB")
     finally:
         process.terminate()
         process.wait(20)
@@ -177,10 +176,10 @@ def measure_process() -> None:
 
 def main() -> None:
     """Measure and print."""
-    print(machine())
-    print(f"start in process             {asyncio.run(started_in_process()):8.1f} ms")
-    print(f"list of 1,000 objects        {asyncio.run(listed(1000)):8.2f} ms")
-    lost, rate = asyncio.run(fanned_out(200, 300))
+    print(describe_host())
+    print(f"start in process             {asyncio.run(measure_startup()):8.1f} ms")
+    print(f"list of 1,000 objects        {asyncio.run(measure_list(1000)):8.2f} ms")
+    lost, rate = asyncio.run(measure_fan_out(200, 300))
     print(f"200 watchers x 300 events    {lost:8d} lost   ({rate:.0f} deliveries/s)")
     measure_process()
 

@@ -1,11 +1,11 @@
-"""The quality bars of a manager over 10, 100 and 1,000 slots: start, quiet, reaction, writes, the provider.
+"""Benchmark the operator at 10, 100 and 1,000 slots: startup, idle cost, latency, writes and provider calls.
 
-Run: python test/bench/bench_fleet.py [--all-on] [slots ...]; 10, 100 and 1,000 of them if none are said. With --all-on
-every machine runs before its slot is declared, so that all are adopted at once, and nothing is booted; else half of the
-machines serve, and of more than 2,000 one in twenty. Starts the embedded control plane and the manager as processes and
-asks over gRPC as an autoscaler does; everything is read from the outside: /proc, the Lease, the server's log of writes.
-Heartbeats and every wait of the manager go at their real pace, only the machines boot faster than metal does. There is
-no network and no disk of a real cluster in these numbers. Prints a table with bars; asserts nothing.
+Run: python test/bench/bench_fleet.py [--all-on] [slots ...]. By default half of the machines are on, or one in twenty
+above 2,000 slots. With --all-on, all machines are adopted at once and none is booted.
+
+The embedded control plane and the operator run as processes and are measured from outside. Heartbeats and timeouts run
+in real time, but machines boot faster than real ones. The results exclude the network and disk latency of a real
+cluster. Targets are printed, not asserted.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import grpc
-from observed.cluster import ObservedCluster, instant, is_ours, ours, slot_of, until
-from observed.table import Bar, p95, show
+from observed.cluster import ObservedCluster, build_slot, is_counted_write, is_operator_write, until, write_time
+from observed.table import Target, p95, print_table
 
 from homelab_api import names
 from homelab_api.core import Secret
@@ -32,8 +32,10 @@ SIZES = (10, 100, 1000)
 STARTS = 5
 BOOTS = 20
 LARGE = 2000
-"""From more slots on the manager is started once and looked at less often, and of twenty machines one is on: so many
-simulated kubelets would take the control plane's processor."""
+"""Above this size, start the operator once, poll less often and power on only one machine in twenty.
+
+More simulated kubelets would saturate the control plane's CPU.
+"""
 IDLE_SECONDS = 30.0
 PROVIDER_ROUNDS = 400
 BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2, "announce_shutdown": True}
@@ -43,19 +45,19 @@ FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={GRPC_SERVICE}", "--metrics-a
 READS = ("NodeGroups", "NodeGroupForNode", "NodeGroupTargetSize", "NodeGroupNodes", "NodeGroupTemplateNodeInfo")
 
 
-BARS = {
-    "start": Bar("process start until leading with synced caches, median", 2.0, "s"),
-    "memory": Bar("peak memory (bars: 130/200/600 MiB at 100/1,000/10,000 slots)", None, "MiB"),
-    "idle_cpu": Bar("processor while idle, heartbeats arriving", 1.0, "%"),
-    "wakes": Bar("wake-ups a second while idle, of the whole process", None, ""),
-    "idle_writes": Bar("writes while idle, without Leases", 0, ""),
-    "release": Bar("IncreaseSize answered -> startup Job released, p95", 150.0, "ms"),
-    "ready": Bar("node usable, Job over -> claim ready, p95", 200.0, "ms"),
-    "boot_writes": Bar("writes per boot: claim created -> ready, mean", 14, ""),
-    "shutdown_writes": Bar("writes per shutdown: DeleteNodes -> claim gone, mean", 16, ""),
-    "reads": Bar("provider, calls answered from memory, median", None, "ms"),
-    "reads_p95": Bar("provider, calls answered from memory, p95", 5.0, "ms"),
-    "refresh": Bar("provider, Refresh (it reads the API server), median", None, "ms"),
+TARGETS = {
+    "start": Target("process start until leading with synced caches, median", 2.0, "s"),
+    "memory": Target("peak memory (bars: 130/200/600 MiB at 100/1,000/10,000 slots)", None, "MiB"),
+    "idle_cpu": Target("CPU while idle, heartbeats arriving", 1.0, "%"),
+    "wakes": Target("wake-ups a second while idle, of the whole process", None, ""),
+    "idle_writes": Target("writes while idle, without Leases", 0, ""),
+    "release": Target("IncreaseSize answered -> startup Job unsuspended, p95", 150.0, "ms"),
+    "ready": Target("node usable, Job over -> claim ready, p95", 200.0, "ms"),
+    "boot_writes": Target("writes per boot: claim created -> ready, mean", 14, ""),
+    "shutdown_writes": Target("writes per shutdown: DeleteNodes -> claim gone, mean", 16, ""),
+    "reads": Target("provider, calls answered from memory, median", None, "ms"),
+    "reads_p95": Target("provider, calls answered from memory, p95", 5.0, "ms"),
+    "refresh": Target("provider, Refresh (it reads the API server), median", None, "ms"),
 }
 
 
@@ -66,15 +68,15 @@ def main() -> int:
     results = {}
     for size in sizes:
         with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-            results[size] = Fleet(size, Path(name), children, all_on=all_on).measure()
+            results[size] = FleetBenchmark(size, Path(name), children, all_on=all_on).measure()
             print(f"measured {size} slots", file=sys.stderr)
-    show(BARS, [f"{size:,} slots" for size in sizes], [results[size] for size in sizes])
+    print_table(TARGETS, [f"{size:,} slots" for size in sizes], [results[size] for size in sizes])
     return 0
 
 
 @dataclass
-class Slot:
-    """What happened to a slot that was booted: wall-clock seconds."""
+class StartupTimings:
+    """Wall-clock times and write count of one slot's startup."""
 
     answered: float
     released: float = 0.0
@@ -83,8 +85,8 @@ class Slot:
     writes: int = 0
 
 
-class Fleet(ObservedCluster):
-    """One control plane, one manager, and what they do."""
+class FleetBenchmark(ObservedCluster):
+    """Measures one operator that manages a fleet of machines."""
 
     def __init__(self, size: int, directory: Path, children: ChildProcesses, *, all_on: bool = False) -> None:
         super().__init__(directory, children)
@@ -95,8 +97,8 @@ class Fleet(ObservedCluster):
         self.groups = min(20, max(1, size // 10))
 
     def measure(self) -> dict[str, float]:
-        """Every figure of the table."""
-        self._declare()
+        """Return the measurements, keyed like `TARGETS`."""
+        self._create_fleet()
         found = {"start": statistics.median([self.start_manager(*FLAGS) for _ in range(self.starts)])}
         until(self._settled, max(600, self.size), every=0.02 if self.size <= LARGE else 5.0)
         idle = self._idle()
@@ -119,10 +121,8 @@ class Fleet(ObservedCluster):
         }
         return found
 
-    # --- the fleet ----------------------------------------------------------------------------------------------
-
-    def _declare(self) -> None:
-        """Control plane, groups and slots; every second machine is on."""
+    def _create_fleet(self) -> None:
+        """Start the control plane and create the groups and slots."""
         machines = [
             {
                 "name": slot(n),
@@ -139,28 +139,26 @@ class Fleet(ObservedCluster):
             body["spec"]["adoptRunningMachines"] = True
             self.client.create_json(Group, body, pool.NAMESPACE)
         for number_ in range(self.size):
-            self.client.create_json(Node, slot_of(slot(number_), group(number_ % self.groups)), pool.NAMESPACE)
+            self.client.create_json(Node, build_slot(slot(number_), group(number_ % self.groups)), pool.NAMESPACE)
 
     def _settled(self) -> bool:
         phases = [str(found.status.phase) for found in self.client.list(Node, pool.NAMESPACE).items]
         on = len(range(0, self.size, self.every))
         return sorted(phases) == sorted(["ready"] * on + ["off"] * (self.size - on))
 
-    # --- what is measured ---------------------------------------------------------------------------------------
-
     def _idle(self) -> tuple[float, int, float]:
-        """Share of a processor in percent, writes, and wake-ups of all threads, while nothing happens."""
+        """Return the CPU percentage, write count and wake-ups per second while idle."""
         self.until_quiet()
         revision, cpu, before, begun = self.revision(), self.cpu_seconds(), self.sleeps(), time.monotonic()
         time.sleep(IDLE_SECONDS)
         seconds = time.monotonic() - begun
         share, after = (self.cpu_seconds() - cpu) / seconds, self.sleeps()
         rates = {thread: (count - before.get(thread, 0)) / seconds for thread, count in after.items()}
-        writes = len([write for write in self.writes(revision) if is_ours(write)])
+        writes = len([write for write in self.writes(revision) if is_counted_write(write)])
         return share * 100, writes, sum(rates.values())
 
     def _calls(self, caller: grpc.Channel) -> dict[str, list[float]]:
-        """Seconds per call."""
+        """Return the duration of each provider call in seconds."""
         seconds: dict[str, list[float]] = {"reads": [], "refresh": []}
         for turn in range(PROVIDER_ROUNDS):
             id_ = group(turn % self.groups)
@@ -178,40 +176,49 @@ class Fleet(ObservedCluster):
                 seconds["refresh"].append(timed(caller, "Refresh", pb.RefreshRequest()))
         return seconds
 
-    def _boot(self, caller: grpc.Channel) -> dict[str, Slot]:
-        """Buy machines one after another; what became of each, by slot."""
+    def _boot(self, caller: grpc.Channel) -> dict[str, StartupTimings]:
+        """Scale up one machine at a time and return the timings by slot name."""
         booted = {}
         for turn in range(min(BOOTS, self.size // 2)):
             revision, known = self.revision(), self._claimed()
-            timed(caller, "NodeGroupIncreaseSize", pb.NodeGroupIncreaseSizeRequest(id=self._roomy(turn), delta=1))
+            timed(
+                caller,
+                "NodeGroupIncreaseSize",
+                pb.NodeGroupIncreaseSizeRequest(id=self._group_with_capacity(turn), delta=1),
+            )
             answered = time.time()
             (name,) = self._claimed() - known
             until(lambda name=name: str(self.client.get(Node, name, pool.NAMESPACE).status.phase) == "ready")
-            booted[name] = self._story(name, Slot(answered), revision)
+            booted[name] = self._collect_timings(name, StartupTimings(answered), revision)
         return booted
 
-    def _roomy(self, turn: int) -> str:
-        """A group that has a machine to offer: slots of every second number are on, and `groups` may be even."""
+    def _group_with_capacity(self, turn: int) -> str:
+        """Return a group that has a powered-off machine. Some groups may have none."""
         off = [number_ for number_ in range(self.size) if number_ % self.every]
         return group(off[turn] % self.groups)
 
-    def _story(self, name: str, found: Slot, revision: int) -> Slot:
+    def _collect_timings(self, name: str, found: StartupTimings, revision: int) -> StartupTimings:
         for write in self.writes(revision):
-            if write["resource"] == "nodes" and not write["group"] and write["name"] == name and not ours(write):
-                found.usable = instant(write)
-            if not is_ours(write) or not write["name"].startswith(name):
+            if (
+                write["resource"] == "nodes"
+                and not write["group"]
+                and write["name"] == name
+                and not is_operator_write(write)
+            ):
+                found.usable = write_time(write)
+            if not is_counted_write(write) or not write["name"].startswith(name):
                 continue
             if write["resource"] != "nodeclaims" or write["verb"] != "create":
                 found.writes += 1
             if write["resource"] == "jobs" and "spec.suspend" in write["fields"]:
-                found.released = instant(write)
+                found.released = write_time(write)
             if write["resource"] == "nodeclaims" and "status.readyAt" in write["fields"]:
-                found.ready = instant(write)
+                found.ready = write_time(write)
                 break
         return found
 
     def _shut_down(self, caller: grpc.Channel, slots: list[str]) -> float:
-        """Give them back one by one; the mean number of writes."""
+        """Scale the slots down and return the mean number of writes per shutdown."""
         revision = self.revision()
         for name in slots:
             id_ = self.client.get(Node, name, pool.NAMESPACE).metadata.labels[names.LABEL_GROUP]
@@ -221,12 +228,12 @@ class Fleet(ObservedCluster):
         until(lambda: not self._claimed() & set(slots), 600)
         counted = 0
         for name in slots:
-            marked = False
+            deleting = False
             for write in self.writes(revision):
-                if not is_ours(write) or not write["name"].startswith(name):
+                if not is_counted_write(write) or not write["name"].startswith(name):
                     continue
-                counted += marked
-                marked = marked or (write["resource"] == "nodeclaims" and write["verb"] == "delete")
+                counted += deleting
+                deleting = deleting or (write["resource"] == "nodeclaims" and write["verb"] == "delete")
         return counted / len(slots)
 
     def _claimed(self) -> set[str]:
@@ -240,7 +247,7 @@ class Fleet(ObservedCluster):
 
 
 def timed(caller: grpc.Channel, method: str, request: object) -> float:
-    """Seconds that a call took."""
+    """Return the duration of a gRPC call in seconds."""
     message = request.SerializeToString()
     call = caller.unary_unary(SERVICE + method)
     begun = time.perf_counter()
@@ -249,12 +256,12 @@ def timed(caller: grpc.Channel, method: str, request: object) -> float:
 
 
 def slot(number_: int) -> str:
-    """A name that is no other's beginning."""
+    """Return a slot name that is not a prefix of another slot name."""
     return f"w{number_:04}"
 
 
 def group(number_: int) -> str:
-    """Of a pool."""
+    """Return the name of a pool."""
     return f"rack{number_}"
 
 

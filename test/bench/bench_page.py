@@ -1,8 +1,8 @@
-"""The page of a manager over 1,000 slots: how fast, how large, and what 20 readers do to a boot.
+"""Benchmark the web UI at 1,000 slots: latency, page size and the effect of 20 viewers on a startup.
 
-Run: python test/bench/bench_page.py [slots]. Each slot is off, with a day of phases and a month of energy behind it.
-Each reader has connections of its own and does what the page's script does. Boots with and without readers take turns.
-Prints a table with bars; asserts nothing.
+Run: python test/bench/bench_page.py [slots]. Each slot is off and has a day of phase history and a month of energy
+data. Each viewer behaves like the page's script. Startups with and without viewers alternate. Targets are printed, not
+asserted.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.cluster import ObservedCluster, instant, ours, slot_of, until
-from observed.table import Bar, show
+from observed.cluster import ObservedCluster, build_slot, is_operator_write, until, write_time
+from observed.table import Target, print_table
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
@@ -36,28 +36,28 @@ history = runpy.run_path(str(Path(__file__).parents[1] / "support" / "shown.py")
 READERS = 20
 ROUNDS = 4
 BOOTS = 4
-BARS = {
-    "cold_first": Bar("the very first page: first byte", None, "ms"),
-    "cold_last": Bar("the very first page: last byte", None, "ms"),
-    "first": Bar("later pages: first byte, median", 150, "ms"),
-    "last": Bar("later pages: last byte, median", None, "ms"),
-    "size": Bar("compressed", 300, "KB"),
-    "summary": Bar("/api/v1/summary", None, "ms"),
-    "release_0": Bar("claim -> startup Job released, median, no reader", None, "ms"),
-    f"release_{READERS}": Bar(f"the same with {READERS} readers", None, "ms"),
-    "ready_0": Bar("claim -> ready, median, no reader", None, "ms"),
-    f"ready_{READERS}": Bar(f"the same with {READERS} readers", None, "ms"),
-    "unseen": Bar("resident memory before the first page", 110, "MiB"),
-    "seen": Bar("resident memory after it", None, "MiB"),
-    "highest": Bar("resident memory, highest", None, "MiB"),
+TARGETS = {
+    "cold_first": Target("the very first page: first byte", None, "ms"),
+    "cold_last": Target("the very first page: last byte", None, "ms"),
+    "first": Target("later pages: first byte, median", 150, "ms"),
+    "last": Target("later pages: last byte, median", None, "ms"),
+    "size": Target("compressed", 300, "KB"),
+    "summary": Target("/api/v1/summary", None, "ms"),
+    "release_0": Target("claim -> startup Job unsuspended, median, no reader", None, "ms"),
+    f"release_{READERS}": Target(f"the same with {READERS} readers", None, "ms"),
+    "ready_0": Target("claim -> ready, median, no reader", None, "ms"),
+    f"ready_{READERS}": Target(f"the same with {READERS} readers", None, "ms"),
+    "unseen": Target("resident memory before the first page", 110, "MiB"),
+    "seen": Target("resident memory after it", None, "MiB"),
+    "highest": Target("resident memory, highest", None, "MiB"),
 }
 
 
-class Shown(ObservedCluster):
-    """A pool that is looked at."""
+class WebBenchmark(ObservedCluster):
+    """Measures the web UI of one operator."""
 
     def measure(self, size: int) -> dict[str, float]:
-        """Every figure of the table."""
+        """Return the measurements, keyed like `TARGETS`."""
         slots, self.port = [f"w{number:04}" for number in range(size)], free_port()
         self._declare(slots)
         self.start_manager(f"--page-address=127.0.0.1:{self.port}")
@@ -81,18 +81,18 @@ class Shown(ObservedCluster):
         return found | {key: statistics.median(values) for key, values in times.items()}
 
     def _declare(self, slots: list[str]) -> None:
-        metal = {"capacity": pool.MACHINE_CAPACITY, "behaviour": {"boot_seconds": 1.0, "firmware_delay": 0.05}}
-        self.start_control_plane([{"name": name, **metal} for name in slots[: 2 * ROUNDS * BOOTS]])
+        hardware = {"capacity": pool.MACHINE_CAPACITY, "behaviour": {"boot_seconds": 1.0, "firmware_delay": 0.05}}
+        self.start_control_plane([{"name": name, **hardware} for name in slots[: 2 * ROUNDS * BOOTS]])
         self.client.create_json(Group, pool.group(len(slots), 1.0), pool.NAMESPACE)
         for number, name in enumerate(slots):
-            slot = self.client.create_json(Node, slot_of(name), pool.NAMESPACE)
+            slot = self.client.create_json(Node, build_slot(name), pool.NAMESPACE)
             shift = number % 97 / 20
             status = history(datetime.now(UTC), [(22 - shift, 15), (12, 2 + shift)], "off", 50 + number % 90)
-            del status["recentTransitions"][0]  # It would expire in the middle, and cost a write.
+            del status["recentTransitions"][0]  # This entry would expire during the run and cause a write.
             self.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
 
     def _load(self, path: str = "/dashboard") -> tuple[float, float, float]:
-        """Milliseconds until the first and the last byte of the body, and its kilobytes."""
+        """Return the milliseconds to the first and last byte of the body, and its size in KB."""
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
             begun = time.perf_counter()
             connection.request("GET", path, headers={"Accept-Encoding": "gzip"})
@@ -125,7 +125,11 @@ class Shown(ObservedCluster):
         until(lambda: self.client.get(Node, name, pool.NAMESPACE).status.phase == "ready", every=0.2)
         made, *writes = (write for write in self.writes(revision) if write["name"].startswith(name))
         return {
-            key: (next(instant(one) for one in writes if ours(one) and field in one["fields"]) - instant(made)) * 1000
+            key: (
+                next(write_time(entry) for entry in writes if is_operator_write(entry) and field in entry["fields"])
+                - write_time(made)
+            )
+            * 1000
             for key, field in (("release", "spec.suspend"), ("ready", "status.readyAt"))
         }
 
@@ -134,7 +138,7 @@ def main() -> int:
     """Measure, and print the table."""
     size = int(sys.argv[1]) if sys.argv[1:] else 1000
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        show(BARS, [f"{size:,} slots"], [Shown(Path(name), children).measure(size)])
+        print_table(TARGETS, [f"{size:,} slots"], [WebBenchmark(Path(name), children).measure(size)])
     return 0
 
 

@@ -30,8 +30,8 @@ GROUPS = 20
 ROUNDS = 400
 
 
-def declare(store: MemoryStore, slots: int) -> None:
-    """A pool in which every second machine is up."""
+def populate(store: MemoryStore, slots: int) -> None:
+    """Fill the store with slots, half of them ready."""
     for number in range(GROUPS):
         store.put(Group.from_json({"metadata": {"name": f"g{number}", "namespace": "pool"}, "spec": {}}))
     for number in range(slots):
@@ -76,7 +76,7 @@ def declare(store: MemoryStore, slots: int) -> None:
 
 
 def client(address: str, folder: str, slots: int) -> dict[str, list[float]]:
-    """Call everything, round after round; seconds per call and RPC."""
+    """Call each RPC repeatedly and return the durations in seconds by RPC name."""
     read = {name: (Path(folder) / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")}
     credentials = grpc.ssl_channel_credentials(read["ca.crt"], read["tls.key"], read["tls.crt"])
     seconds: dict[str, list[float]] = {}
@@ -111,7 +111,7 @@ def main() -> None:
     print(f"{'slots':>6} {'call':<28}{'median':>9}{'p95':>9}{'p99':>9}   ms")
     for slots in [int(text) for text in sys.argv[1:]] or [10, 100, 1000]:
         store = MemoryStore(SystemClock())
-        declare(store, slots)
+        populate(store, slots)
         with serve(store) as served, tempfile.TemporaryDirectory() as folder:
             secret = store.get(Secret, f"{served.server.options.service}-client", NAMESPACE)
             for entry in secret.data:

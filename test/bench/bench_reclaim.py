@@ -1,10 +1,9 @@
-"""How soon an owner has their workstation back, and what the agent on it costs them.
+"""Benchmark reclaim latency and the agent's resource use.
 
-Run: python test/bench/bench_reclaim.py [runs]. Starts the embedded control plane, the agent and the manager as
-processes; all of them and the programs that are started share the computer's processors. First the agent alone: a real
-program starts, and the request is written onto the node; once with the kernel's process events, where this user gets
-them, and once with polling. Then the manager alone: a request is written, and a machine with 30 pods is cleared and
-given back. Times are those of the server's log of writes. Prints tables with bars; asserts nothing.
+Run: python test/bench/bench_reclaim.py [runs]. All processes share this computer's CPUs. The agent is measured from the
+start of a program to the Node annotation, with kernel process events (if permitted) and with polling. The operator is
+measured from the annotation until 30 pods are gone. Times come from the API server's write log. Targets are printed,
+not asserted.
 """
 
 from __future__ import annotations
@@ -21,9 +20,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.agent import ObservedAgent, crowd
+from observed.agent import ObservedAgent, spawn_idle_processes
 from observed.cluster import ObservedCluster, until
-from observed.table import Bar, percentile, show
+from observed.table import Target, percentile, print_table
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
@@ -42,40 +41,40 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 RUNS = 50
-"""Each handover starts and ends 30 processes, which takes seconds. With 200 runs a p99 is more than the highest."""
+"""Each run starts and stops 30 processes, which takes seconds. Use 200 runs for a p99 that is not just the maximum."""
 PODS = 30
 PROCESSES = 400
-DESK = "desk"
-"""A machine that is on and that no manager knows, for the agent."""
+AGENT_NODE = "desk"
+"""A running machine without a slot, used to measure the agent."""
 MACHINE_ID = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
 BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2}
 IDLE_SECONDS = 20.0
 EVENTS = 150
 STORM = 5000
-MARKS = (
+REQUEST_ANNOTATIONS = (
     names.ANNOTATION_RECLAIM_REQUESTED,
     names.ANNOTATION_RECLAIM_REASON,
     names.ANNOTATION_RECLAIM_REQUESTED_AT,
 )
 
 TIMES = {
-    "events_sent": Bar("process events: program starts -> request sent", 10, "ms"),
-    "events_written": Bar("process events: program starts -> node annotated", 20, "ms"),
-    "polling_sent": Bar("polling: program starts -> request sent", 260, "ms"),
-    "polling_written": Bar("polling: program starts -> node annotated", 270, "ms"),
-    ReclaimStep.RECLAIMED: Bar("node annotated -> held by a NodeReclaim", None, "ms"),
-    ReclaimStep.CORDONED: Bar("node annotated -> cordoned", None, "ms"),
-    ReclaimStep.PODS_DELETED: Bar(f"node annotated -> {PODS} pod deletes accepted", 300, "ms"),
-    ReclaimStep.SCHEDULE_DISABLED: Bar("node annotated -> schedule off", None, "ms"),
-    ReclaimStep.PODS_GONE: Bar(f"node annotated -> {PODS} pods ended", None, "ms"),
+    "events_sent": Target("process events: program starts -> request sent", 10, "ms"),
+    "events_written": Target("process events: program starts -> node annotated", 20, "ms"),
+    "polling_sent": Target("polling: program starts -> request sent", 260, "ms"),
+    "polling_written": Target("polling: program starts -> node annotated", 270, "ms"),
+    ReclaimStep.RECLAIMED: Target("node annotated -> held by a NodeReclaim", None, "ms"),
+    ReclaimStep.CORDONED: Target("node annotated -> cordoned", None, "ms"),
+    ReclaimStep.PODS_DELETED: Target(f"node annotated -> {PODS} pod deletes accepted", 300, "ms"),
+    ReclaimStep.SCHEDULE_DISABLED: Target("node annotated -> schedule off", None, "ms"),
+    ReclaimStep.PODS_GONE: Target(f"node annotated -> {PODS} pods ended", None, "ms"),
 }
 COSTS = {
-    "memory": Bar("agent: resident memory, highest", 40, "MiB"),
-    "idle": Bar("agent: processor while idle, with process events", 0.2, "%"),
-    "event": Bar("agent: processor for each program that starts", 300, "us"),
-    "storm": Bar(f"agent: processor while {STORM:,} programs start, one by one", None, "%"),
-    "polling": Bar(f"agent: processor when it polls {PROCESSES} processes", 2, "%"),
-    "commands": Bar("power commands after a request was written", 0, ""),
+    "memory": Target("agent: resident memory, highest", 40, "MiB"),
+    "idle": Target("agent: CPU while idle, with process events", 0.2, "%"),
+    "event": Target("agent: CPU for each program that starts", 300, "us"),
+    "storm": Target(f"agent: CPU while {STORM:,} programs start, one by one", None, "%"),
+    "polling": Target(f"agent: CPU when it polls {PROCESSES} processes", 2, "%"),
+    "commands": Target("power commands after a request was written", 0, ""),
 }
 
 
@@ -88,82 +87,78 @@ def main() -> int:
         flush=True,
     )
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        times, costs = Office(Path(name), children).measure(runs)
+        times, costs = ReclaimBenchmark(Path(name), children).measure(runs)
     print(f" and {os.getloadavg()[0]:.1f} at the end")
-    halves, mosts = ({key: percentile(taken, part) * 1000 for key, taken in times.items()} for part in (0.5, 0.99))
-    show(TIMES, ["p50", "p99"], [halves, mosts])
+    p50, p99 = ({key: percentile(taken, part) * 1000 for key, taken in times.items()} for part in (0.5, 0.99))
+    print_table(TIMES, ["p50", "p99"], [p50, p99])
     print()
-    show(COSTS, ["measured"], [costs])
+    print_table(COSTS, ["measured"], [costs])
     return 0
 
 
-class Office(ObservedCluster):
-    """Two workstations: one for the agent, one for the manager."""
+class ReclaimBenchmark(ObservedCluster):
+    """Uses two workstations: one to measure the agent and one to measure the operator."""
 
     def measure(self, runs: int) -> tuple[dict[str, list[float]], dict[str, float]]:
-        """Seconds of every run for each of `TIMES`, and `COSTS`."""
+        """Return the seconds of each run keyed like `TIMES`, and the values for `COSTS`."""
         machine = {"capacity": pool.MACHINE_CAPACITY, "behaviour": BEHAVIOUR}
-        desk = {**machine, "name": DESK, "machineID": MACHINE_ID, "initiallyOn": True}
+        desk = {**machine, "name": AGENT_NODE, "machineID": MACHINE_ID, "initiallyOn": True}
         self.start_control_plane([desk, {**machine, "name": workstation.NAME}])
-        until(lambda: any(node.name == DESK for node in self.client.list(CoreNode).items))
+        until(lambda: any(node.name == AGENT_NODE for node in self.client.list(CoreNode).items))
         times: dict[str, list[float]] = {}
         costs: dict[str, float] = {}
-        for way, flags in (("events", ()), ("polling", ("--polling",))):
-            if way == "events" and not kernel_tells():
+        for mode, flags in (("events", ()), ("polling", ("--polling",))):
+            if mode == "events" and not has_process_events():
                 print("; this user gets no process events", end="", flush=True)
                 continue
             with self._agent(*flags) as agent:
                 taken = [self._program(agent) for _ in range(runs)]
-                times[f"{way}_sent"], times[f"{way}_written"] = map(list, zip(*taken, strict=True))
+                times[f"{mode}_sent"], times[f"{mode}_written"] = map(list, zip(*taken, strict=True))
                 costs["memory"] = max(agent.memory(), costs.get("memory", 0))
-                costs |= heard(agent) if way == "events" else polled(agent)
-        self._hire()
-        until(self._serves)
+                costs |= measure_event_cost(agent) if mode == "events" else measure_polling_cost(agent)
+        self._set_up_workstation()
+        until(self._is_running_workload)
         powered = self._power_commands()
-        handovers = [self._handover() for _ in range(runs)]
+        handovers = [self._measure_reclaim() for _ in range(runs)]
         costs["commands"] = self._power_commands() - powered
         return times | {step: [found[step] for found in handovers] for step in handovers[0]}, costs
 
-    # --- the agent ----------------------------------------------------------------------------------------------
-
     def _agent(self, *flags: str) -> ObservedAgent:
-        """Have one look for the game; there is no manager that would."""
+        """Start an agent that watches for the game. No operator runs yet, so write its ConfigMap here."""
         self._game = self.directory / "space-battle"
         self._game.write_text("sleep 60\n")
         (self.directory / "machine-id").write_text(MACHINE_ID)
-        name = config_map_name(DESK)
+        name = config_map_name(AGENT_NODE)
         if not any(found.name == name for found in self.client.list(ConfigMap, pool.NAMESPACE).items):
             body = {"metadata": {"name": name}, "data": {CONFIG_KEY: render_config([f"argv:{self._game}"])}}
             self.client.create_json(ConfigMap, body, pool.NAMESPACE)
         agent = ObservedAgent(
             f"--kubeconfig={self.directory / 'kubeconfig'}",
-            f"--node-name={DESK}",
+            f"--node-name={AGENT_NODE}",
             f"--namespace={pool.NAMESPACE}",
             f"--machine-id-path={self.directory / 'machine-id'}",
-            "--match-pods",  # the bench may run in one
+            "--match-pods",  # The benchmark itself may run in a pod.
             *flags,
         )
-        agent.armed()
+        agent.wait_until_ready()
         return agent
 
     def _program(self, agent: ObservedAgent) -> tuple[float, float]:
-        """Start the game; seconds until the request was sent, and until it was on the node."""
+        """Start the game and return the seconds until the request was sent and until it was stored."""
         revision = self.revision()
         begun = time.time()
         game = subprocess.Popen(["sh", str(self._game)], start_new_session=True)
-        sent = agent.asked()
+        sent = agent.wait_for_request()
         until(lambda: ReclaimStep.REQUESTED in self._steps(revision))
         written = self._steps(revision)[ReclaimStep.REQUESTED]
         os.killpg(game.pid, 9)
         game.wait()
-        self._mark(DESK, dict.fromkeys(MARKS))
-        agent.armed()
+        self._annotate(AGENT_NODE, dict.fromkeys(REQUEST_ANNOTATIONS))
+        agent.wait_until_ready()
         return sent - begun, written - begun
 
-    # --- the manager --------------------------------------------------------------------------------------------
-
-    def _hire(self) -> None:
-        """Let the machine serve, with pods that are wanted all the time."""
+    def _set_up_workstation(self) -> None:
+        """Create a permanently scheduled workstation with a workload, and start the operator."""
         self.client.create_json(Group, workstation.group(), pool.NAMESPACE)
         bmc = json.loads((self.directory / "sandbox.json").read_text())["bmc"]
         self.client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
@@ -172,32 +167,35 @@ class Office(ObservedCluster):
         self.client.create_json(workstation.Deployment, workstation.workload(PODS), pool.NAMESPACE)
         self.start_manager("--grpc-address=")
 
-    def _handover(self) -> dict[str, float]:
-        """Ask for the machine once it serves, and give it back; seconds from the request to each step."""
-        until(self._serves, every=0.2)
+    def _measure_reclaim(self) -> dict[str, float]:
+        """Reclaim and return the machine. Return the seconds from the request to each step."""
+        until(self._is_running_workload, every=0.2)
         revision = self.revision()
-        self._mark(workstation.NAME, dict(zip(MARKS, ("true", "bench", datetime.now(UTC).isoformat()), strict=True)))
-        until(self._held, every=0.2)  # the log of writes is read afterwards: that costs the server something
+        self._annotate(
+            workstation.NAME,
+            dict(zip(REQUEST_ANNOTATIONS, ("true", "bench", datetime.now(UTC).isoformat()), strict=True)),
+        )
+        until(self._is_reclaimed, every=0.2)  # Read the write log only afterwards, because reading it loads the server.
         asked = next(write for write in self.writes(revision, "nodes") if write["agent"] == "bench")
         begun = datetime.fromisoformat(asked["time"]).timestamp()
         with contextlib.redirect_stdout(io.StringIO()):
             return_machine(workstation.NAME, kubeconfig=str(self.directory / "kubeconfig"), namespace=pool.NAMESPACE)
         return {step: at - begun for step, at in self._steps(revision).items()}
 
-    def _serves(self) -> bool:
+    def _is_running_workload(self) -> bool:
         slot = self.client.get(Node, workstation.NAME, pool.NAMESPACE)
         pods = self.client.list(Pod, pool.NAMESPACE).items
-        at_work = [pod for pod in pods if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
-        return slot.status.phase is SlotPhase.READY and len(at_work) == PODS
+        running = [pod for pod in pods if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
+        return slot.status.phase is SlotPhase.READY and len(running) == PODS
 
-    def _held(self) -> bool:
+    def _is_reclaimed(self) -> bool:
         reclaims = self.client.list(NodeReclaim, pool.NAMESPACE).items
         return any(reclaim.status.phase is ReclaimPhase.HELD for reclaim in reclaims)
 
     def _steps(self, revision: int) -> dict[ReclaimStep, float]:
         return reclaim_step_times(self.writes(revision))
 
-    def _mark(self, node: str, annotations: JsonObject) -> None:
+    def _annotate(self, node: str, annotations: JsonObject) -> None:
         self.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": annotations}}))
 
     def _power_commands(self) -> int:
@@ -205,8 +203,8 @@ class Office(ObservedCluster):
         return len(fetch(f"{bmc}/ledger").splitlines())
 
 
-def kernel_tells() -> bool:
-    """Whether a process of this user hears of programs that start."""
+def has_process_events() -> bool:
+    """Return whether this user can receive kernel process events."""
     try:
         KernelEvents().close()
     except EventsUnavailableError:
@@ -214,8 +212,8 @@ def kernel_tells() -> bool:
     return True
 
 
-def heard(agent: ObservedAgent) -> dict[str, float]:
-    """What it costs to hear of programs."""
+def measure_event_cost(agent: ObservedAgent) -> dict[str, float]:
+    """Measure the agent's CPU use with kernel process events."""
     idle = agent.share(IDLE_SECONDS)
     before = agent.cpu_seconds()
     for _ in range(EVENTS):
@@ -228,10 +226,10 @@ def heard(agent: ObservedAgent) -> dict[str, float]:
     return {"idle": idle, "event": each * 1e6, "storm": storm * 100}
 
 
-def polled(agent: ObservedAgent) -> dict[str, float]:
-    """What it costs to look at many processes."""
-    others = crowd(PROCESSES)
-    agent.share(1)  # it looks at each of them once
+def measure_polling_cost(agent: ObservedAgent) -> dict[str, float]:
+    """Measure the agent's CPU use while it polls many processes."""
+    others = spawn_idle_processes(PROCESSES)
+    agent.share(1)  # Let the agent inspect each new process once.
     share = agent.share(IDLE_SECONDS)
     for other in others:
         other.kill()

@@ -1,9 +1,8 @@
-"""The quality bars of 1,000 ScheduledMachines with their slots: quiet, windows that open at once, memory, arithmetic.
+"""Benchmark 1,000 ScheduledMachines: idle cost, simultaneous window openings, memory and window calculation.
 
-Run: python test/bench/bench_schedules.py [slots]. Starts the embedded control plane and the manager as processes; both,
-and the startup Jobs, share the computer's processors. Windows open by the wall clock, all at the same minute: once
-while another operation has the lock of every slot, so that claims are made and no machine boots, and once with boots.
-Prints a table with bars; asserts nothing.
+Run: python test/bench/bench_schedules.py [slots]. The control plane, the operator and the startup Jobs share this
+computer's CPUs. All windows open in the same minute, twice: first with every slot locked so that only claims are
+created, then with startups. Targets are printed, not asserted.
 """
 
 from __future__ import annotations
@@ -16,8 +15,8 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.cluster import ObservedCluster, instant, is_ours, slot_of, until
-from observed.table import Bar, p95, show
+from observed.cluster import ObservedCluster, build_slot, is_counted_write, until, write_time
+from observed.table import Target, p95, print_table
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachine
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
 SIZE = 1000
 IDLE_SECONDS = 60.0
 LEAD = 30.0
-"""Seconds that a manager gets to take in new hours, beside twice the time that it took to declare the first ones."""
+"""Seconds for the operator to process changed schedules, added to twice the time it took to create them."""
 BEHAVIOUR = {"boot_seconds": 60.0, "firmware_delay": 0.05, "stop_seconds": 0.2}
 POWER_ON = (
     "import os,socket,sys;"
@@ -48,20 +47,20 @@ POWER_ON = (
     "Content-Length: %d\\r\\n\\r\\n'%(sys.argv[1].encode(),len(body))+body);"
     "sys.exit(b' 200 ' not in line.recv(99))"
 )
-"""One request, and as little else as a Python can do: a thousand of them start on the computer that is measured."""
+"""A minimal power-on script, because a thousand of them run on the measured computer."""
 
-BARS = {
-    "writes": Bar(f"writes of the manager in {IDLE_SECONDS:g} s between two changes", 0, ""),
-    "passes": Bar("passes over ScheduledMachines in the same time", 0, ""),
-    "memory": Bar("resident memory for each ScheduledMachine", 12, "KiB"),
-    "cpu": Bar("processor time of the manager for each claim, boots held off", None, "ms"),
-    "held_all": Bar("windows open -> every claim stored, boots held off", 5, "s"),
-    "booting_p95": Bar("window opens -> its claim stored, with boots, p95", 10, "s"),
-    "booting_all": Bar("windows open -> every claim stored, with boots", None, "s"),
-    "next_change": Bar("next change, a year's list of exceptions, median", 500, "us"),
-    "never": Bar("next change that never comes, median", 500, "us"),
-    "active": Bar("open or not, median", None, "us"),
-    "read": Bar("reading a schedule, median", None, "us"),
+TARGETS = {
+    "writes": Target(f"writes of the manager in {IDLE_SECONDS:g} s between two changes", 0, ""),
+    "passes": Target("reconciles of ScheduledMachines in the same time", 0, ""),
+    "memory": Target("resident memory for each ScheduledMachine", 12, "KiB"),
+    "cpu": Target("CPU time of the manager for each claim, boots held off", None, "ms"),
+    "held_all": Target("windows open -> every claim stored, boots held off", 5, "s"),
+    "booting_p95": Target("window opens -> its claim stored, with boots, p95", 10, "s"),
+    "booting_all": Target("windows open -> every claim stored, with boots", None, "s"),
+    "next_change": Target("next change, a year's list of exceptions, median", 500, "us"),
+    "never": Target("next change that never comes, median", 500, "us"),
+    "active": Target("open or not, median", None, "us"),
+    "read": Target("reading a schedule, median", None, "us"),
 }
 
 YEAR = datetime(2026, 1, 1, tzinfo=UTC)
@@ -70,7 +69,7 @@ OFFICE = {
     "hoursOfDay": ["9-17"],
     "windows": [{"days": ["fri"], "from": "22:30", "to": "06:00"}],
     "timezone": "Europe/Berlin",
-    # A year's public holidays and closing days, and two holidays of three weeks.
+    # A year of public holidays and closing days, and two three-week vacations.
     "exceptions": [
         *({"from": str(date(2026, 1, 1) + timedelta(days=14 * number))} for number in range(26)),
         {"from": "2026-07-13", "to": "2026-08-02"},
@@ -83,18 +82,15 @@ NEVER = {"windows": [{"from": "00:00", "to": "24:00"}], "timezone": "Europe/Berl
 def main() -> int:
     """Measure and print."""
     size = next((int(text) for text in sys.argv[1:] if text.isdigit()), SIZE)
-    found = arithmetic()
+    found = measure_window_calculation()
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        found |= Scheduled(size, Path(name), children).measure()
-    show(BARS, [f"{size:,}"], [found])
+        found |= ScheduleBenchmark(size, Path(name), children).measure()
+    print_table(TARGETS, [f"{size:,}"], [found])
     return 0
 
 
-# --- arithmetic -----------------------------------------------------------------------------------------------------
-
-
-def arithmetic() -> dict[str, float]:
-    """What it costs to read a schedule and to find its next change: microseconds on one processor."""
+def measure_window_calculation() -> dict[str, float]:
+    """Return the microseconds needed to parse and evaluate a schedule."""
     schedule = Schedule.model_validate(OFFICE)
     office, never = parse_schedule(schedule), parse_schedule(Schedule.model_validate(NEVER))
     return {
@@ -106,7 +102,7 @@ def arithmetic() -> dict[str, float]:
 
 
 def median(call: Callable[[datetime], object]) -> float:
-    """Microseconds of a call, at an odd time in each quarter of a day of a year."""
+    """Return the median microseconds of `call`, sampled four times a day over a year."""
     taken = []
     for number in range(4 * 365):
         at = YEAR + timedelta(hours=6 * number, minutes=7 * number % 360)
@@ -116,11 +112,8 @@ def median(call: Callable[[datetime], object]) -> float:
     return statistics.median(taken) * 1e6
 
 
-# --- a manager ------------------------------------------------------------------------------------------------------
-
-
-class Scheduled(ObservedCluster):
-    """Slots whose machines are off, each with a ScheduledMachine."""
+class ScheduleBenchmark(ObservedCluster):
+    """Measures an operator with powered-off slots that each have a ScheduledMachine."""
 
     def __init__(self, size: int, directory: Path, children: ChildProcesses) -> None:
         super().__init__(directory, children)
@@ -129,7 +122,7 @@ class Scheduled(ObservedCluster):
         self._cpu = 0.0
 
     def measure(self) -> dict[str, float]:
-        """Every figure of the table that needs a manager."""
+        """Return the measurements that need a running operator."""
         self._declare_slots()
         without = self._resident()
         self._declare_schedules()
@@ -148,21 +141,21 @@ class Scheduled(ObservedCluster):
         )
         self.client.create_json(Group, pool.group(len(self.slots), 1.0), pool.NAMESPACE)
         for name in self.slots:
-            body = slot_of(name)
+            body = build_slot(name)
             body["spec"]["startupPodSpec"] |= {"command": [sys.executable, "-SEc", POWER_ON], "args": [name]}
             self.client.create_json(Node, body, pool.NAMESPACE)
 
     def _declare_schedules(self) -> None:
-        """None opens within twelve hours."""
+        """Create schedules that open in twelve hours."""
         begun = time.monotonic()
-        spec = {"schedule": hours(datetime.now(UTC) + timedelta(hours=12)), "gracefulShutdownTimeout": "0s"}
+        spec = {"schedule": daily_window(datetime.now(UTC) + timedelta(hours=12)), "gracefulShutdownTimeout": "0s"}
         for name in self.slots:
             body = {"metadata": {"name": name}, "spec": {**spec, "slotRef": {"name": name}}}
             self.client.create_json(ScheduledMachine, body, pool.NAMESPACE)
         self._lead += timedelta(seconds=2 * (time.monotonic() - begun))
 
     def _resident(self) -> float:
-        """KiB of a manager that found everything as it is: one before it has written down what there was to say."""
+        """Return the operator's resident KiB after a restart, when all statuses are already written."""
         self.start_manager()
         self.until_quiet()
         self.start_manager()
@@ -172,11 +165,11 @@ class Scheduled(ObservedCluster):
     def _idle(self) -> dict[str, float]:
         revision, passes = self.revision(), self.passes("schedule")
         time.sleep(IDLE_SECONDS)
-        writes = [write for write in self.writes(revision) if is_ours(write)]
+        writes = [write for write in self.writes(revision) if is_counted_write(write)]
         return {"writes": len(writes), "passes": self.passes("schedule") - passes}
 
     def _hold_boots_off(self) -> None:
-        """The lock of an operation that is not the manager's."""
+        """Lock every slot on behalf of another process so that no machine boots."""
         lock = {
             names.ANNOTATION_LOCK: "scale-down",
             names.ANNOTATION_LOCK_OWNER: "bench/1",
@@ -186,9 +179,9 @@ class Scheduled(ObservedCluster):
         self._patch(Node, {"metadata": {"annotations": lock}})
 
     def _open(self) -> list[float]:
-        """Let every window open at the same minute; seconds from then until each claim was stored."""
+        """Open all windows in the same minute and return the seconds until each claim was stored."""
         opens = (datetime.now(UTC) + self._lead + timedelta(minutes=1)).replace(second=0, microsecond=0)
-        self._patch(ScheduledMachine, {"spec": {"schedule": hours(opens)}})
+        self._patch(ScheduledMachine, {"spec": {"schedule": daily_window(opens)}})
         self.until_quiet()
         if datetime.now(UTC) > opens:
             sys.exit("the windows opened before the manager had read all of them; is the computer busy?")
@@ -201,11 +194,11 @@ class Scheduled(ObservedCluster):
         time.sleep((opens - datetime.now(UTC)).total_seconds())
         until(claimed, 300, every=0.5)
         self._cpu = self.cpu_seconds() - cpu
-        return [instant(write) - opens.timestamp() for write in found]
+        return [write_time(write) - opens.timestamp() for write in found]
 
     def _close(self) -> None:
-        """Close the windows, and give the locks back when no claim is left."""
-        self._patch(ScheduledMachine, {"spec": {"schedule": hours(datetime.now(UTC) + timedelta(hours=12))}})
+        """Close the windows, wait until no claim is left and unlock the slots."""
+        self._patch(ScheduledMachine, {"spec": {"schedule": daily_window(datetime.now(UTC) + timedelta(hours=12))}})
         until(lambda: not self.client.list(NodeClaim, pool.NAMESPACE).items, 300, every=1.0)
         lock = (
             names.ANNOTATION_LOCK,
@@ -220,8 +213,8 @@ class Scheduled(ObservedCluster):
             self.client.patch(kind, name, pool.NAMESPACE, MergePatch(body))
 
 
-def hours(opens: datetime) -> JsonObject:
-    """A schedule that is open for six hours from that minute on, every day."""
+def daily_window(opens: datetime) -> JsonObject:
+    """Return a schedule that opens daily at the time of `opens` for six hours."""
     return {"windows": [{"from": f"{opens:%H:%M}", "to": f"{opens + timedelta(hours=6):%H:%M}"}]}
 
 

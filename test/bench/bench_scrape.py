@@ -1,6 +1,6 @@
-"""What a scrape of `/metrics` costs a manager with the fleet of bench_fleet.py.
+"""Benchmark the cost of scraping `/metrics` with the fleet from bench_fleet.py.
 
-Run: python test/bench/bench_scrape.py [slots]; 1,000 if not said. Prints a table; asserts nothing.
+Run: python test/bench/bench_scrape.py [slots]. The default is 1,000 slots.
 """
 
 from __future__ import annotations
@@ -10,26 +10,26 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-from bench_fleet import FLAGS, Fleet
+from bench_fleet import FLAGS, FleetBenchmark
 from observed.cluster import until
-from observed.table import Bar, show
+from observed.table import Target, print_table
 
 from homelab_simulation.demo.processes import ChildProcesses
 from kube_sandbox.net import free_port
 
 SCRAPES = 20
-BARS = {
-    "series": Bar("series", None, ""),
-    "cpu": Bar("processor time of a scrape, mean", None, "ms"),
-    "before": Bar("resident memory before the first scrape, highest", 110.0, "MiB"),
-    "after": Bar(f"resident memory after {SCRAPES} scrapes, highest", 110.0, "MiB"),
+TARGETS = {
+    "series": Target("series", None, ""),
+    "cpu": Target("CPU time of a scrape, mean", None, "ms"),
+    "before": Target("resident memory before the first scrape, highest", 110.0, "MiB"),
+    "after": Target(f"resident memory after {SCRAPES} scrapes, highest", 110.0, "MiB"),
 }
 
 
-class ScrapedFleet(Fleet):
+class ScrapedFleet(FleetBenchmark):
     def measure(self) -> dict[str, float]:
         address = f"127.0.0.1:{free_port()}"
-        self._declare()
+        self._create_fleet()
         self.start_manager(*FLAGS, f"--metrics-address={address}")
         until(self._settled, max(600, self.size), every=5.0)
         self.until_quiet()
@@ -48,4 +48,4 @@ class ScrapedFleet(Fleet):
 if __name__ == "__main__":
     size = int(sys.argv[1]) if sys.argv[1:] else 1000
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        show(BARS, [f"{size:,} slots"], [ScrapedFleet(size, Path(name), children).measure()])
+        print_table(TARGETS, [f"{size:,} slots"], [ScrapedFleet(size, Path(name), children).measure()])

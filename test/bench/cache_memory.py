@@ -1,4 +1,4 @@
-"""Resident memory of 10,000 cached objects of 2 KB, on top of the process without them."""
+"""Measure the extra resident memory for 10,000 cached objects of 2 KB."""
 
 import gc
 import json
@@ -14,8 +14,8 @@ OBJECTS = 10_000
 SIZE = 2048
 
 
-def resident() -> float:
-    """MiB of this process now."""
+def resident_mib() -> float:
+    """Return this process's resident memory in MiB."""
     with open("/proc/self/statm") as file:  # noqa: PTH123 - a kernel file
         return int(file.read().split()[1]) * 4096 / 2**20
 
@@ -40,8 +40,8 @@ def body(number: int) -> dict:
     return job
 
 
-class OneByOne(FakeSource):
-    """A streaming list whose objects exist only while they are read, as over the network."""
+class LazySource(FakeSource):
+    """A streaming list that creates each object only when it is read, as a network source would."""
 
     def watch(self, *, resource_version, timeout_seconds, initial_events):
         watch = super().watch(
@@ -63,7 +63,7 @@ class OneByOne(FakeSource):
 
 def main() -> int:
     """Fill a cache, read it all twice, and print."""
-    source = OneByOne(Job.resource, streaming_list=True)
+    source = LazySource(Job.resource, streaming_list=True)
     cache = Cache(
         None,
         SystemClock(),
@@ -73,14 +73,14 @@ def main() -> int:
     informer = cache.informer(Job, indexers={"app": lambda job: [job.metadata.labels.get("app", "")]})
     stop = StopSignal()
     gc.collect()
-    before = resident()
+    before = resident_mib()
     thread = threading.Thread(target=cache.run, args=(stop,))
     thread.start()
     informer.wait_for_sync(stop, 60)
     for _ in range(2):
         assert len(informer.lister.list()) == OBJECTS
     gc.collect()
-    grown = resident() - before
+    grown = resident_mib() - before
     stop.set()
     thread.join()
     result = {"bench": "cache memory", "objects": OBJECTS, "MiB": round(grown, 1)}

@@ -1,10 +1,8 @@
-"""Our runtime beside kopf: the same task, each as a process of its own, against the same API server.
+"""Compare this project's runtime with kopf on the same task.
 
-Four clients create 2,000 objects; the operator gives each one status patch when it sees it. Measured: CPU seconds of
-the operator's process per object, time from the first create to the last status, latency of an object (from the moment
-a watcher sees it to the moment it sees its status), and peak memory. Each operator gets a server started for it.
-
-Ours runs with 1, 4 and 16 workers; kopf with as many tasks as there are objects, since it has no pool of workers.
+Four clients create 2,000 objects, and the operator patches the status of each once. The benchmark reports CPU time per
+object, total time, latency per object as seen by a watcher, and peak memory. Each operator runs in its own process
+against a new API server. This runtime uses 1, 4 and 16 workers. kopf has no worker pool and runs one task per object.
 
 Environment: BENCH_OBJECTS (2000), BENCH_WORKERS ("1,4,16"), KUBEBUILDER_ASSETS for a real kube-apiserver.
 """
@@ -51,7 +49,7 @@ class Definition(KubeObject):
 
 @contextlib.contextmanager
 def server():
-    """A kubeconfig of a fresh API server in a process of its own."""
+    """Start an API server in its own process and yield its kubeconfig path."""
     if os.environ.get(ASSETS_ENV):
         with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane:
             yield str(plane.kubeconfig)
@@ -70,7 +68,7 @@ def server():
 
 
 class Watcher:
-    """Sees every Widget and its status, with the times."""
+    """Records when each Widget appears and when its status is set."""
 
     def __init__(self, config):
         self.seen, self.done = {}, {}
@@ -89,15 +87,15 @@ class Watcher:
         while not self._closed:
             try:
                 for event in self._watch:
-                    self._take(event)
-                why = "ended"
+                    self._record(event)
+                reason = "ended"
             except ApiError as error:
-                why = str(error)
-            if not self._closed:  # a server cuts a watch that does not keep up
-                print(f"the bench's own watch is opened again: {why}", file=sys.stderr)
+                reason = str(error)
+            if not self._closed:  # The server closes watches that fall behind.
+                print(f"the bench's own watch is opened again: {reason}", file=sys.stderr)
                 self._open()
 
-    def _take(self, event):
+    def _record(self, event):
         now = time.perf_counter()
         metadata = event.object["metadata"]
         self._version = metadata["resourceVersion"]
@@ -147,7 +145,7 @@ def create(client, names):
 
 
 def prepare(client):
-    """Install the kind."""
+    """Install the CRD and wait until it is served."""
     with contextlib.suppress(AlreadyExistsError):
         client.create_json(Definition, CRD, None)
 
@@ -161,7 +159,7 @@ def prepare(client):
 
 
 def measure(script, workers):
-    """One run of one operator."""
+    """Benchmark one operator."""
     with server() as kubeconfig:
         config = load_config(kubeconfig)
         clients = [Client(config, SystemClock()) for _ in range(CREATORS)]
@@ -176,10 +174,10 @@ def measure(script, workers):
             with ThreadPoolExecutor(CREATORS) as pool:
                 names = [[f"w{index}" for index in range(number, OBJECTS, CREATORS)] for number in range(CREATORS)]
                 for _ in pool.map(create, clients, names):
-                    pass  # a client that failed raises here
+                    pass  # Re-raises any client error.
             wait_until(lambda: len(watcher.done) == OBJECTS + 1, f"{script} seeing all")
             ended = max(watcher.done.values())
-            time.sleep(0.5)  # the echo of the last writes belongs to the work
+            time.sleep(0.5)  # Include the CPU time for the watch events of the last writes.
             latencies = sorted(watcher.done[name] - watcher.seen[name] for name in watcher.seen if name != "warm-up")
             return {
                 "operator": script.removesuffix(".py"),
@@ -203,7 +201,7 @@ def measure(script, workers):
 
 
 def main() -> int:
-    """Run ours with each number of workers, then kopf, and print."""
+    """Benchmark this runtime with each worker count, then kopf."""
     cores = len(os.sched_getaffinity(0))
     where = "kube-apiserver" if os.environ.get(ASSETS_ENV) else "embedded"
     print(json.dumps({"bench": "comparison with kopf", "objects": OBJECTS, "server": where, "cores": cores}))

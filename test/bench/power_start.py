@@ -1,7 +1,7 @@
-"""How long a Job that switches a machine takes from its start to its command, for each power driver.
+"""Benchmark how long a power Job takes to send its command, for each driver.
 
-Prints, for each driver, the processor time of its import in a fresh interpreter, and the wall time from the start of
-the process to the command at the device. Each is the least of some runs: what else the computer does is no part of it.
+Prints the CPU time of importing the driver and the wall time from process start to the command. Each value is the
+minimum of several runs, to exclude other load on the computer.
 """
 
 from __future__ import annotations
@@ -35,21 +35,21 @@ driver_class({driver!r})
 print(time.process_time() - start)"""
 
 
-def imported(driver: str) -> float:
-    """Seconds of processor time that the import of a driver takes."""
-    words = [sys.executable, "-c", IMPORT.format(driver=driver)]
-    return min(float(subprocess.run(words, check=True, capture_output=True).stdout) for _ in range(RUNS))
+def measure_import(driver: str) -> float:
+    """Return the CPU seconds needed to import a driver."""
+    command = [sys.executable, "-c", IMPORT.format(driver=driver)]
+    return min(float(subprocess.run(command, check=True, capture_output=True).stdout) for _ in range(RUNS))
 
 
-def commanded(kind: type) -> float:
+def measure_command(kind: type) -> float:
     """Seconds from the start of the process to the command."""
-    with tempfile.TemporaryDirectory() as scratch, kind(Path(scratch)) as partner:
+    with tempfile.TemporaryDirectory() as scratch, kind(Path(scratch)) as device:
         folder = Path(scratch, "device")
         folder.mkdir()
-        for key, value in partner.secrets.items():
+        for key, value in device.secrets.items():
             (folder / key).write_text(value)
-        way = Action.OFF if partner.off_only else Action.ON
-        order = PowerRequest(way, (DriverStep(partner.driver, partner.settings()),), 60)
+        way = Action.OFF if device.off_only else Action.ON
+        order = PowerRequest(way, (DriverStep(device.driver, device.settings()),), 60)
         job = {ENV_REQUEST: order.to_json(), ENV_RELEASED: "bench", ENV_SECRETS: str(folder)}
         start = time.monotonic()
         process = subprocess.Popen(
@@ -57,7 +57,7 @@ def commanded(kind: type) -> float:
             env={**os.environ, **job},
             stdout=subprocess.DEVNULL,
         )
-        while not partner.commands():
+        while not device.commands():
             time.sleep(0.002)
         took = time.monotonic() - start
         process.terminate()
@@ -66,14 +66,14 @@ def commanded(kind: type) -> float:
 
 
 def main() -> None:
-    """Measure what is installed."""
+    """Measure each driver whose test device is installed."""
     found = {}
     for kind in (Redfish, Shelly, Proxmox, Pdu, IpmiBmc, MqttPlug, OpenSshMachine):
         if kind not in NEEDS or which(NEEDS[kind]):
-            took = [commanded(kind) for _ in range(RUNS)]
-            found[kind.driver] = {"import": round(imported(kind.driver), 2), "command": round(min(took), 2)}
+            took = [measure_command(kind) for _ in range(RUNS)]
+            found[kind.driver] = {"import": round(measure_import(kind.driver), 2), "command": round(min(took), 2)}
             print(json.dumps({kind.driver: found[kind.driver]}), flush=True)
-    print(json.dumps({"talos": {"import": round(imported(TalosMachine.driver), 2)}}))
+    print(json.dumps({"talos": {"import": round(measure_import(TalosMachine.driver), 2)}}))
 
 
 if __name__ == "__main__":

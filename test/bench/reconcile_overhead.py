@@ -1,4 +1,4 @@
-"""What one pass costs besides the reconciler: queue, gate, log context, deadline, metrics. Microseconds on one core."""
+"""Measure the runtime's overhead per reconcile (queue, gate, logging, deadline, metrics) in microseconds."""
 
 import json
 import os
@@ -13,7 +13,7 @@ ROUNDS = 5
 ITEMS = 20_000
 
 
-class Nothing:
+class NoOpReconciler:
     """Reconciles nothing."""
 
     def reconcile(self, request: Request) -> Result:
@@ -21,11 +21,11 @@ class Nothing:
 
 
 def main() -> int:
-    """Measure and print; the best round counts, since others may use the machine."""
+    """Print the best round, to exclude other load on the computer."""
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     clock = SystemClock()
     cache = Cache(None, clock, make_source=lambda kind, namespace: None)
-    engine = ControllerRunner("bench", Nothing(), clock, cache, Metrics(), gate=ConsistencyGate(cache))
+    engine = ControllerRunner("bench", NoOpReconciler(), clock, cache, Metrics(), gate=ConsistencyGate(cache))
     requests = [Request("ns", f"object-{number}") for number in range(ITEMS)]
     best = float("inf")
     for _ in range(ROUNDS):

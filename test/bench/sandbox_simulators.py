@@ -1,4 +1,4 @@
-"""What the simulators around the API server cost: how fast a Job runs, and what a hundred idle machines take."""
+"""Benchmark the sandbox simulators: Job latency and the cost of 100 idle machines."""
 
 import asyncio
 import json
@@ -27,7 +27,7 @@ def job(name):
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": {"template": {"spec": pod}}}
 
 
-async def seen(client, collection, check):
+async def wait_for_object(client, collection, check):
     async for event in client.watch(collection):
         if check(event["object"]):
             return
@@ -38,16 +38,16 @@ def is_ready(node):
 
 
 async def job_seconds():
-    """Create → Complete of single Jobs whose command is `true`."""
+    """Return the seconds from creation to completion of Jobs that run `true`."""
     async with LocalControlPlane(ControlPlaneOptions()) as plane:
         client = plane.server.local()
-        await seen(client, path(NODES), is_ready)
+        await wait_for_object(client, path(NODES), is_ready)
         times = []
         for number in range(JOBS_RUN):
             name = f"job-{number}"
             started = time.perf_counter()
             await client.create(path(JOBS, "default"), job(name))
-            await seen(
+            await wait_for_object(
                 client,
                 path(JOBS, "default"),
                 lambda found, name=name: found["metadata"]["name"] == name and found["status"].get("completionTime"),
@@ -57,7 +57,7 @@ async def job_seconds():
 
 
 async def idle_share():
-    """CPU share of a whole control plane with many machines that are up, at their real pace."""
+    """Return the CPU share of a control plane with idle machines, running in real time."""
     quick = Behaviour(boot_seconds=0.5, firmware_delay=0.0)
     machines = tuple(MachineSpec(f"m{number}", behaviour=quick, initially_on=True) for number in range(MACHINES))
     options = SimulatorOptions(companions=(MachineRoom(machines),))
@@ -70,7 +70,7 @@ async def idle_share():
                 ready.add(node["metadata"]["name"])
             return len(ready) == MACHINES + 1
 
-        await seen(client, path(NODES), all_ready)
+        await wait_for_object(client, path(NODES), all_ready)
         before = time.process_time()
         await asyncio.sleep(IDLE_SECONDS)
         return (time.process_time() - before) / IDLE_SECONDS

@@ -5,5 +5,5 @@ import pytest
 
 @pytest.fixture(scope="session")
 def helm():
-    """Helm's SDK. `make test-chart` installs it; these files are collected without it, too."""
+    """The Helm SDK from `make test-chart`. Imported lazily so that collection works without it."""
     return importlib.import_module("helm_python")

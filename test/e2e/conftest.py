@@ -1,4 +1,4 @@
-"""A sandbox and a manager as a person starts them: processes, files, kubectl."""
+"""Fixtures that run the sandbox and the operator as processes and use them through kubectl and the CLI."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 
-FACTOR = 20
-PATIENCE = 60.0
+TIME_FACTOR = 20
+TIMEOUT = 60.0
 
 
-def eventually(check, within=PATIENCE):
-    """The first true answer of `check`; polls, since what is waited for happens in other processes."""
+def eventually(check, within=TIMEOUT):
+    """Poll `check` and return its first truthy result."""
     end = time.monotonic() + within
     pause = threading.Event()
     while True:
@@ -35,8 +35,8 @@ def eventually(check, within=PATIENCE):
         pause.wait(0.1)
 
 
-class Stand:
-    """A control plane with three machines that are off, and perhaps a manager."""
+class LocalCluster:
+    """A control plane with powered-off machines and an optional operator."""
 
     def __init__(self, directory, children):
         self.directory = directory
@@ -48,7 +48,7 @@ class Stand:
         declared.write_text(json.dumps(pool.machines(map(pool.slot_name, range(1, machines + 1)))))
         self.children.start(
             "control plane",
-            ["sandbox", f"--data-dir={self.directory}", f"--machines={declared}", f"--time-factor={FACTOR}"],
+            ["sandbox", f"--data-dir={self.directory}", f"--machines={declared}", f"--time-factor={TIME_FACTOR}"],
         )
         ready = self.directory / "sandbox.json"
 
@@ -70,8 +70,8 @@ class Stand:
             "--grpc-address=",
             "--health-address=",
             "--metrics-address=",
-            f"--time-factor={FACTOR}",
-            "--probe-after=0",  # Else devices are asked some seconds after each test, in the middle of the next one.
+            f"--time-factor={TIME_FACTOR}",
+            "--probe-after=0",  # Otherwise a delayed power status probe would run during the next test.
             *more,
         ]
 
@@ -81,7 +81,7 @@ class Stand:
     def kill_manager(self):
         self.children.named("manager").process.kill()
         self.children.named("manager").process.wait()
-        # The lease is long, so that a busy machine costs no lead; that of the dead runs out in a second.
+        # The Lease is long so that load does not cost the leadership. Shorten it for the killed process.
         self.kubectl(
             "patch", "lease", LEADER_LEASE, "-n", "default", "--type=merge", '-p={"spec":{"leaseDurationSeconds":1}}'
         )
@@ -108,7 +108,7 @@ class Stand:
         assert [entry["check"] for entry in problems] == ["Admission"], problems
 
     def get(self, kind, name=None, namespace="default"):
-        """An object or the list of a kind's objects, None when the object is not there."""
+        """Return the named object (None if it is missing), or all objects of the kind."""
         names = [name] if name else []
         done = self.kubectl("get", kind, *names, "-n", namespace, "-o", "json", check=False)
         if done.returncode:
@@ -124,7 +124,7 @@ class Stand:
         self.kubectl("apply", "-f", "-", stdin=self.cli("manifests", "crds").stdout)
         self.kubectl("wait", "--for=condition=Established", "--timeout=30s", "crd", "--all")
         slots = [pool.slot(number, self.place["bmc"]) for number in range(1, machines + 1)]
-        self.apply(pool.credentials(), pool.group(machines, FACTOR), *slots)
+        self.apply(pool.credentials(), pool.group(machines, TIME_FACTOR), *slots)
 
     def phases(self):
         return {slot["metadata"]["name"]: slot.get("status", {}).get("phase") for slot in self.get("slots")}
@@ -133,7 +133,7 @@ class Stand:
         found = self.get("slot", slot)
         return found.get("status", {}).get("phase") if found else None
 
-    def until_phase(self, slot, phase, within=PATIENCE):
+    def until_phase(self, slot, phase, within=TIMEOUT):
         def slot_has_the_phase():
             self.children.check()
             return self.phase(slot) == phase
@@ -152,13 +152,13 @@ class Stand:
 
     def commands(self, machine):
         ledger = self.directory / "power-ledger.jsonl"
-        lines = ledger.read_text().splitlines() if ledger.exists() else []  # made by the first command
+        lines = ledger.read_text().splitlines() if ledger.exists() else []  # The first power command creates the file.
         entries = [json.loads(line) for line in lines]
         return [entry["command"] for entry in entries if entry["machine"] == machine]
 
 
 def kubectl():
-    """The kubectl of the virtual environment, else the machine's."""
+    """Return the path of kubectl, preferring the one in the virtual environment."""
     beside = Path(sys.executable).with_name("kubectl")
     found = str(beside) if beside.exists() else shutil.which("kubectl")
     assert found, "these tests need kubectl: it comes with the locked development dependencies"
@@ -166,11 +166,11 @@ def kubectl():
 
 
 @pytest.fixture(scope="module")
-def stand(tmp_path_factory):
-    """A control plane, a manager, and a pool whose slots are observed off. Shared by a module: tests clean up."""
+def lab(tmp_path_factory):
+    """A control plane, an operator and three slots that are off. Shared per module, so tests must clean up."""
     directory = tmp_path_factory.mktemp("stand")
     with ChildProcesses(directory) as children:
-        built = Stand(directory, children)
+        built = LocalCluster(directory, children)
         built.start_control_plane()
         built.declare_pool()
         built.start_manager()
@@ -180,10 +180,10 @@ def stand(tmp_path_factory):
 
 
 @pytest.fixture
-def sandbox_alone(tmp_path):
-    """A control plane alone, without our kinds."""
+def bare_sandbox(tmp_path):
+    """A control plane without the CRDs or an operator."""
     with ChildProcesses(tmp_path) as children:
-        built = Stand(tmp_path, children)
+        built = LocalCluster(tmp_path, children)
         built.start_control_plane(machines=1)
         yield built
 

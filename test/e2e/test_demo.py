@@ -25,7 +25,7 @@ from homelab_simulation.demo.scenarios.reclaim import describe_detection
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.slow]
 
 
-STORY = [
+SCHEDULE_OUTPUT = [
     "put forward to Tue",
     "The window opens",
     "the work runs on it",
@@ -38,7 +38,7 @@ STORY = [
 ]
 
 
-EVENING = [
+RECLAIM_OUTPUT = [
     "The workstation serves: 6 pods run on it",
     "The owner is back, and starts space-battle",
     "the agent asks",
@@ -59,41 +59,46 @@ def run(*arguments):
     )
 
 
-def ledger(text):
-    """(machine, command) of the summary's power commands, in order."""
+def power_commands(text):
+    """Return the (machine, command) pairs from the demo's summary, in order."""
     return re.findall(r"^ *\d\d:\d\d:\d\d +(rack-\d|workstation) +(on|off) +\S+ +accepted", text, re.MULTILINE)
 
 
-def test_the_day_ends_as_it_should_and_each_machine_gets_one_command_per_intent(tmp_path):
+def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     done = run("--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"in a browser: http://127.0.0.1:\d+/dashboard", done.stdout)
     assert "All machines are off, their nodes are gone, the claims ended completed" in done.stdout
     assert re.search(r"minutes on, [1-9]\d* Wh, [\d.]+ EUR", done.stdout)
-    assert sorted(ledger(done.stdout)) == [("rack-1", "off"), ("rack-1", "on"), ("rack-2", "off"), ("rack-2", "on")]
+    assert sorted(power_commands(done.stdout)) == [
+        ("rack-1", "off"),
+        ("rack-1", "on"),
+        ("rack-2", "off"),
+        ("rack-2", "on"),
+    ]
 
 
-def test_a_workstation_serves_by_night_and_is_off_in_the_morning_by_one_command_each(tmp_path):
+def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     done = run("--schedule", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
-    told = [done.stdout.index(text) for text in STORY]
-    assert told == sorted(told)
-    assert ledger(done.stdout) == [("workstation", "on"), ("workstation", "off")]
+    positions = [done.stdout.index(text) for text in SCHEDULE_OUTPUT]
+    assert positions == sorted(positions)
+    assert power_commands(done.stdout) == [("workstation", "on"), ("workstation", "off")]
     assert "closed, opens today at 19:00" in done.stdout
 
 
-def runs(pid):
-    """Whether the process is there and not merely waiting to be collected."""
+def is_running(pid):
+    """Return whether the process exists and is not a zombie."""
     with contextlib.suppress(OSError):
         return bool(Path(f"/proc/{pid}/cmdline").read_bytes())
     return False
 
 
 @contextlib.contextmanager
-def kept(*arguments):
-    """A demo that has ended, whose cluster still runs; yields what it said."""
+def demo_with_keep(*arguments):
+    """Run a demo with `--keep` and yield its output while its cluster is still running."""
     done = run(*arguments, "--keep")
     pids = [int(pid) for line in re.findall(r"^  kill ([\d ]+)$", done.stdout, re.MULTILINE) for pid in line.split()]
     try:
@@ -102,21 +107,21 @@ def kept(*arguments):
     finally:
         for pid in pids:
             os.kill(pid, signal.SIGTERM)
-        eventually(lambda: not any(map(runs, pids)), 60, what="the end of the demo")
+        eventually(lambda: not any(map(is_running, pids)), 60, what="the end of the demo")
 
 
-def test_whoever_starts_a_game_has_their_workstation_and_it_serves_again_without_having_been_off(tmp_path):
+def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_path):
     directory = tmp_path / "demo"
-    with kept("--reclaim", "--data-dir", str(directory)) as text:
-        place = json.loads((directory / "sandbox.json").read_text())
-        with urllib.request.urlopen(f"{place['bmc']}/ledger") as answer:
+    with demo_with_keep("--reclaim", "--data-dir", str(directory)) as text:
+        endpoints = json.loads((directory / "sandbox.json").read_text())
+        with urllib.request.urlopen(f"{endpoints['bmc']}/ledger") as answer:
             commands = [json.loads(line) for line in answer.read().splitlines() if line]
-        with connected(place["kubeconfig"]) as (client, namespace, _):
+        with connected(endpoints["kubeconfig"]) as (client, namespace, _):
             node = client.get(CoreNode, "workstation")
             schedule = client.get(ScheduledMachine, "workstation", namespace)
             reclaims = client.list(NodeReclaim, namespace).items
             pods = [pod for pod in client.list(Pod, namespace).items if pod.metadata.labels.get("app")]
-    handover = reclaim_step_times(map(json.loads, Path(place["writes"]).read_text().splitlines()))
+    handover = reclaim_step_times(map(json.loads, Path(endpoints["writes"]).read_text().splitlines()))
 
     assert [(entry["machine"], entry["command"]) for entry in commands] == [("workstation", "on")]
     assert list(handover) == list(ReclaimStep)
@@ -132,13 +137,13 @@ def test_whoever_starts_a_game_has_their_workstation_and_it_serves_again_without
     assert schedule.spec.schedule.enabled
     assert not reclaims
     assert [(pod.status.phase, pod.spec.node_name) for pod in pods] == [("Running", "workstation")] * 6
-    told = [text.index(words) for words in EVENING]
-    assert told == sorted(told)
-    assert describe_detection("events" if kernel_tells() else "polling") in text
+    positions = [text.index(expected) for expected in RECLAIM_OUTPUT]
+    assert positions == sorted(positions)
+    assert describe_detection("events" if has_process_events() else "polling") in text
 
 
-def kernel_tells():
-    """Whether a process of this user hears of programs that start."""
+def has_process_events():
+    """Return whether this user can receive kernel process events."""
     try:
         KernelEvents().close()
     except EventsUnavailableError:
@@ -146,15 +151,20 @@ def kernel_tells():
     return True
 
 
-def test_ten_kills_of_the_manager_change_neither_the_end_nor_the_power_commands(tmp_path):
+def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
     done = run("--kills", "10", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert "kill 10 of 10" in done.stdout
-    assert sorted(ledger(done.stdout)) == [("rack-1", "off"), ("rack-1", "on"), ("rack-2", "off"), ("rack-2", "on")]
+    assert sorted(power_commands(done.stdout)) == [
+        ("rack-1", "off"),
+        ("rack-1", "on"),
+        ("rack-2", "off"),
+        ("rack-2", "on"),
+    ]
 
 
-def test_an_interrupted_demo_leaves_no_process_behind(tmp_path):
+def test_interrupted_demo_leaves_no_process(tmp_path):
     directory = tmp_path / "demo"
     demo = subprocess.Popen(
         [sys.executable, "-m", "homelab_autoscaler.cli", "demo", "--data-dir", str(directory)],
@@ -173,7 +183,7 @@ def test_an_interrupted_demo_leaves_no_process_behind(tmp_path):
     assert left.stdout == ""
 
 
-def test_a_data_directory_with_something_in_it_is_left_alone(tmp_path):
+def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     (tmp_path / "mine").write_text("precious")
 
     done = run("--data-dir", str(tmp_path))
@@ -192,7 +202,7 @@ def test_a_data_directory_with_something_in_it_is_left_alone(tmp_path):
         ("--reclaim", "--kills=1"),
     ],
 )
-def test_what_a_story_has_no_use_for_is_refused_at_once(first, second):
+def test_incompatible_flags_are_rejected(first, second):
     done = run(first, second)
 
     assert done.returncode == 2

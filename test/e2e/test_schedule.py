@@ -1,4 +1,4 @@
-"""A person looks at a schedule, and makes an exception of today."""
+"""The `schedule` command: showing a schedule and overriding it."""
 
 from __future__ import annotations
 
@@ -22,26 +22,24 @@ def machine(name, slot, **schedule):
     }
 
 
-def overridden(stand, name):
-    return stand.get("scheduledmachine", name)["metadata"].get("annotations", {}).get(OVERRIDE)
+def override_annotation(lab, name):
+    return lab.get("scheduledmachine", name)["metadata"].get("annotations", {}).get(OVERRIDE)
 
 
-def test_the_days_are_drawn_and_an_override_is_written_and_taken_back(sandbox_alone):
-    stand = sandbox_alone
-    too_early = stand.cli("schedule", "office", check=False)
+def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
+    lab = bare_sandbox
+    too_early = lab.cli("schedule", "office", check=False)
     assert too_early.returncode == 1
     assert "homelab-autoscaler manifests crds | kubectl apply" in too_early.stderr
-    stand.declare_pool(machines=1)
+    lab.declare_pool(machines=1)
 
-    # Open from now on until the day after tomorrow begins, and then never again.
+    # Open until the start of the day after tomorrow, then closed permanently.
     end = datetime.combine(datetime.now(UTC).date() + timedelta(days=2), time(), UTC)
     closed = {"from": f"{end:%Y-%m-%d}", "to": "2999-12-31", "reason": "moving out"}
     every_hour = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
-    stand.apply(
-        machine("office", "rack-1", **every_hour, exceptions=[closed]), machine("idle", "rack-9", enabled=False)
-    )
+    lab.apply(machine("office", "rack-1", **every_hour, exceptions=[closed]), machine("idle", "rack-9", enabled=False))
 
-    shown = stand.cli("schedule", "rack-1")
+    shown = lab.cli("schedule", "rack-1")
     lines = shown.stdout.splitlines()
     assert lines[0] == "office (slot rack-1), by the clocks of UTC"
     assert f"{end:%a %d %b} {'x' * 48}  moving out" in lines
@@ -49,45 +47,45 @@ def test_the_days_are_drawn_and_an_override_is_written_and_taken_back(sandbox_al
     assert "\nNow: open, closes " in shown.stdout
     assert "no manager has ever looked at office" in shown.stderr
 
-    longer = stand.cli("schedule", "office", "--extend", "2h")
-    assert overridden(stand, "office") == f"{end:%Y-%m-%dT}02:00:00Z/on"
+    longer = lab.cli("schedule", "office", "--extend", "2h")
+    assert override_annotation(lab, "office") == f"{end:%Y-%m-%dT}02:00:00Z/on"
     assert longer.stdout.startswith('scheduledmachine "office" is open until ')
     assert f"{end:%a %d %b} ████{'x' * 44}  moving out" in longer.stdout.splitlines()
     assert "to take that back: homelab-autoscaler schedule office --follow" in longer.stdout
 
-    skipped = stand.cli("schedule", "office", "--skip")
-    assert overridden(stand, "office") == f"{end:%Y-%m-%dT}02:00:00Z/off"
+    skipped = lab.cli("schedule", "office", "--skip")
+    assert override_annotation(lab, "office") == f"{end:%Y-%m-%dT}02:00:00Z/off"
     assert "Now: closed, and nothing changes that within 400 days." in skipped.stdout
 
-    back = stand.cli("schedule", "office", "--follow")
-    assert overridden(stand, "office") is None
+    back = lab.cli("schedule", "office", "--follow")
+    assert override_annotation(lab, "office") is None
     assert back.stdout.startswith('scheduledmachine "office" follows its schedule')
-    again = stand.cli("schedule", "office", "--follow")
+    again = lab.cli("schedule", "office", "--follow")
     assert again.stdout.splitlines()[0] == back.stdout.splitlines()[0]
 
-    then = stand.cli("schedule", "office", "--at", "2026-01-05T12:00", "--days", "2").stdout.splitlines()
+    then = lab.cli("schedule", "office", "--at", "2026-01-05T12:00", "--days", "2").stdout.splitlines()
     assert then[3:5] == [f"Mon 05 Jan {'█' * 48}", "                                   ▲ 12:00"]
     assert then[-2].startswith("Monday, 5 January 2026 at 12:00: open, closes ")
 
-    off = stand.cli("schedule", "idle")
+    off = lab.cli("schedule", "idle")
     assert "The schedule is switched off" in off.stdout
-    refused = stand.cli("schedule", "idle", "--extend", "1h", check=False)
+    refused = lab.cli("schedule", "idle", "--extend", "1h", check=False)
     assert refused.returncode == 1
     assert "set spec.schedule.enabled to true first" in refused.stderr
-    unknown = stand.cli("schedule", "rack-2", check=False)
+    unknown = lab.cli("schedule", "rack-2", check=False)
     assert 'no ScheduledMachine is named "rack-2" or about a slot "rack-2"' in unknown.stderr
     assert "there is: idle (slot rack-9), office (slot rack-1)" in unknown.stderr
 
 
-def test_a_schedule_that_cannot_be_read_is_told_line_by_line(sandbox_alone):
-    stand = sandbox_alone
-    stand.declare_pool(machines=1)
+def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
+    lab = bare_sandbox
+    lab.declare_pool(machines=1)
     broken = machine("office", "rack-1", daysOfWeek=["Monday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
-    stand.kubectl("apply", "-f", "-", stdin=as_yaml([broken]))
+    lab.kubectl("apply", "-f", "-", stdin=as_yaml([broken]))
 
-    told = stand.cli("schedule", "office", check=False)
-    assert told.returncode == 1
-    lines = told.stderr.splitlines()
+    result = lab.cli("schedule", "office", check=False)
+    assert result.returncode == 1
+    lines = result.stderr.splitlines()
     assert lines[:3] == [
         'homelab-autoscaler: the schedule of "office" cannot be read:',
         '  spec.schedule.timezone: "Europe/Berln" is no time zone: write "Europe/Berlin"',
@@ -97,17 +95,17 @@ def test_a_schedule_that_cannot_be_read_is_told_line_by_line(sandbox_alone):
     assert len(lines) == 4
 
 
-def test_flags_that_make_no_sense_are_refused_before_anything_is_written(sandbox_alone):
-    sandbox_alone.declare_pool(machines=1)
-    sandbox_alone.apply(machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))
-    for flags, said in (
+def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
+    bare_sandbox.declare_pool(machines=1)
+    bare_sandbox.apply(machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))
+    for flags, error in (
         (["--at", "soon"], '--at: "soon" is no time to look at: write a date, like 2026-12-24'),
         (["--at", "0001-01-01"], '--at: "0001-01-01" is no time to look at'),
         (["--extend", "2"], '--extend: duration "2" is not understood'),
         (["--extend", "0s"], '--extend: "0s" is not between a minute and 400 days'),
         (["--extend", "2h", "--skip"], "--at, --extend, --skip and --follow do not go together"),
     ):
-        refused = sandbox_alone.cli("schedule", "office", *flags, check=False)
+        refused = bare_sandbox.cli("schedule", "office", *flags, check=False)
         assert refused.returncode == 2
-        assert said in refused.stderr
-    assert overridden(sandbox_alone, "office") is None
+        assert error in refused.stderr
+    assert override_annotation(bare_sandbox, "office") is None

@@ -6,7 +6,7 @@ from harness.cluster import HarnessCluster
 from harness.single_machine import SingleMachineHarness
 from virtual.cluster import VirtualCluster
 
-# A manager that dies is the story of these tests: its traceback without the values of every variable.
+# These tests crash the operator on purpose, so print plain tracebacks without local variables.
 structlog.configure(
     processors=[
         structlog.contextvars.merge_contextvars,
@@ -18,38 +18,38 @@ structlog.configure(
 
 
 @pytest.fixture(scope="session")
-def world(tmp_path_factory):
-    """One control plane for all stories of a worker; each story has a namespace and machines of its own."""
+def shared_harness(tmp_path_factory):
+    """Start one control plane per pytest worker. Each test gets its own namespace and machines."""
     with HarnessCluster(tmp_path_factory.mktemp("world")) as running:
         yield running
 
 
 @pytest.fixture
-def scene_of(world, tmp_path):
-    """Makes scenes: `scene_of(settings=…, on=True, boot_seconds=…)`."""
+def make_machine_harness(shared_harness, tmp_path):
+    """Return a factory for single-machine setups. It takes `settings`, `on` and machine options."""
     with contextlib.ExitStack() as stack:
-        yield lambda **how: stack.enter_context(SingleMachineHarness(world, tmp_path, **how))
+        yield lambda **how: stack.enter_context(SingleMachineHarness(shared_harness, tmp_path, **how))
 
 
 @pytest.fixture
-def scene(scene_of):
-    """A machine that is off and its slot; no manager yet."""
-    return scene_of()
+def machine_harness(make_machine_harness):
+    """Return a powered-off machine with its slot. The operator is not started yet."""
+    return make_machine_harness()
 
 
 @pytest.fixture
-def quick(world):
-    """The world's settings, some of them changed."""
+def settings_with(shared_harness):
+    """Return a function that copies the default test settings with the given overrides."""
 
-    def changed(**settings):
-        return world.settings.model_copy(update=settings)
+    def override(**settings):
+        return shared_harness.settings.model_copy(update=settings)
 
-    return changed
+    return override
 
 
 @pytest.fixture
 def cluster():
-    """A cluster on virtual time with a pool and the operator; machines are added by the test."""
+    """Start a virtual-time cluster with one pool and the operator. The test adds the machines."""
     with VirtualCluster() as running:
         running.start()
         yield running

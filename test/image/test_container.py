@@ -1,4 +1,4 @@
-"""What only the built image shows: its layers, its labels, who runs in it."""
+"""Properties of the built image: layers, labels and user."""
 
 import errno
 import json
@@ -12,7 +12,7 @@ from packaging.utils import canonicalize_name
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 
-LISTED = """
+LIST_DISTRIBUTIONS = """
 import importlib.metadata, json, os
 
 print(json.dumps([
@@ -20,7 +20,7 @@ print(json.dumps([
     for found in importlib.metadata.distributions()
 ]))
 """
-OF_THE_ENVIRONMENT = r"venv/(pyvenv\.cfg|\.gitignore|lib64|sbom\.cdx\.json|bin/python[\d.]*)"
+VENV_FILES = r"venv/(pyvenv\.cfg|\.gitignore|lib64|sbom\.cdx\.json|bin/python[\d.]*)"
 WRITE = """
 try:
     open("/var/tmp/file", "w")
@@ -30,16 +30,16 @@ except OSError as error:
 
 
 def sources(layer):
-    """Bytecode counts as its source."""
+    """Return the layer's file names, with bytecode mapped to its source file."""
     return {re.sub(r"__pycache__/(.*)\.cpython-\d+\.pyc", r"\1.py", name) for name in layer}
 
 
 @pytest.fixture(scope="module")
 def distributions(container):
-    return json.loads(container.python(LISTED))
+    return json.loads(container.python(LIST_DISTRIBUTIONS))
 
 
-def test_it_is_small_and_the_program_is_a_small_layer_of_its_own(archive, capsys):
+def test_image_and_application_layer_are_within_size_limits(archive, capsys):
     sizes = archive.megabytes()
     with capsys.disabled():
         for name, (plain, compressed) in zip(("system", "libraries", "program"), sizes, strict=True):
@@ -50,15 +50,15 @@ def test_it_is_small_and_the_program_is_a_small_layer_of_its_own(archive, capsys
     assert compressed[-1] <= 3
 
 
-def test_no_layer_holds_an_installer_its_settings_or_a_deletion(archive):
+def test_layers_contain_no_installer_pip_config_or_whiteout(archive):
     unwanted = r"/(pip[\d.]*|setuptools|pkg_resources|ensurepip)(/|-\d|$)|\.whl$|pip\.conf|^run/secrets|(^|/)\.wh\."
     assert [name for layer in archive.layers for name in layer if re.search(unwanted, name)] == []
 
 
-def test_every_file_is_of_a_locked_library_or_known_to_git(archive, distributions):
+def test_every_file_comes_from_locked_dependency_or_git(archive, distributions):
     _, libraries, program = map(sources, archive.layers)
     listed = {file for _, _, files in distributions for file in files}
-    assert [name for name in (libraries | program) - listed if not re.fullmatch(OF_THE_ENVIRONMENT, name)] == []
+    assert [name for name in (libraries | program) - listed if not re.fullmatch(VENV_FILES, name)] == []
     locked = set(re.findall(r"^(\S+)==(\S+)", (ROOT / "requirements" / "runtime.lock").read_text(), re.MULTILINE))
     others = [name for name, version, _ in distributions if (canonicalize_name(name), version) not in locked]
     assert others == ["homelab-autoscaler"]
@@ -67,7 +67,7 @@ def test_every_file_is_of_a_locked_library_or_known_to_git(archive, distribution
     assert ours == {name.removeprefix("api/") for name in tracked.split() if not name.endswith((".pyi", ".typed"))}
 
 
-def test_the_bill_of_materials_of_a_release_names_what_is_installed(archive, distributions, tmp_path):
+def test_release_sbom_matches_installed_packages(archive, distributions, tmp_path):
     (tmp_path / archive.path.name).symlink_to(archive.path.resolve())
     release = [sys.executable, ROOT / "hack" / "release.py", "some:1", tmp_path, f"--archive={archive.path}"]
     subprocess.run(release, check=True)
@@ -77,7 +77,7 @@ def test_the_bill_of_materials_of_a_release_names_what_is_installed(archive, dis
     assert sorted(named) == sorted((name, version) for name, version, _ in distributions)
 
 
-def test_it_says_what_it_is_and_where_it_listens(archive, container):
+def test_image_has_oci_labels_and_exposes_webhook_port(archive, container):
     labels = {key.removeprefix("org.opencontainers.image."): value for key, value in archive.config["Labels"].items()}
     assert all(labels[key] for key in ("title", "description", "licenses", "created", "base.name"))
     assert re.fullmatch(r"[0-9a-f]{40}(-dirty)?", labels["revision"])
@@ -85,12 +85,12 @@ def test_it_says_what_it_is_and_where_it_listens(archive, container):
     assert "9443/tcp" in archive.config["ExposedPorts"]
 
 
-def test_without_arguments_it_is_the_manager(container):
+def test_default_command_is_manager(container):
     done = container.run()
     assert (done.returncode, "kubeconfig" in done.stderr) == (2, True)
 
 
-def test_it_runs_without_root_or_a_capability_on_a_root_that_cannot_be_written(archive, container):
+def test_runs_as_non_root_without_capabilities_on_read_only_filesystem(archive, container):
     status = dict(re.findall(r"(\w+):\s+(\w+)", container.python("print(open('/proc/self/status').read())")))
     assert (status["Uid"], status["Gid"], int(status["CapEff"], 16)) == ("65532", "65532", 0)
     assert int(container.python(WRITE)) == errno.EROFS
@@ -98,12 +98,12 @@ def test_it_runs_without_root_or_a_capability_on_a_root_that_cannot_be_written(a
     assert [entry.name for entry in files if entry.uid or entry.mode & 0o022] == []
 
 
-def test_a_start_compiles_nothing(container):
+def test_startup_uses_only_precompiled_bytecode(container):
     done = container.run("python", "-v", "-c", "import homelab_autoscaler.cli.manager.run, kubernetes")
     loaded = re.findall(r"# code object from '?([^'\s]+)", done.stderr)
     assert len(loaded) > 500
     assert [name for name in loaded if not name.endswith(".pyc")] == []
 
 
-def test_it_trusts_the_usual_authorities(container):
+def test_image_includes_ca_certificates(container):
     assert int(container.python("import ssl; print(ssl.create_default_context().cert_store_stats()['x509_ca'])")) > 50

@@ -1,4 +1,4 @@
-"""Everything works with what the image holds: in its environment alone, and in a container of it."""
+"""The program works with only the image's packages, both in a virtual environment and in a container."""
 
 import json
 import socket
@@ -70,22 +70,22 @@ print(json.dumps({
 """
 
 
-def job(driver, settings, way):
-    order = PowerRequest(way, (DriverStep(driver, settings),), 180)
+def job(driver, settings, action):
+    order = PowerRequest(action, (DriverStep(driver, settings),), 180)
     return {ENV_REQUEST: order.to_json(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
 
 
-def test_every_command_gives_its_help(program):
+def test_every_command_prints_help(program):
     shown = program.python(EVERY_HELP)
     assert "manifests crds" in shown
     assert "--alive-file" in shown
 
 
-def test_every_import_is_there_also_those_inside_functions(program):
+def test_all_imports_resolve_including_lazy_ones(program):
     assert "from kubernetes." in program.python(EVERY_IMPORT)
 
 
-def test_it_knows_its_version(program):
+def test_version_matches_pyproject(program):
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     assert program.run("homelab-autoscaler", "version").stdout.startswith(f"homelab-autoscaler {version} ")
 
@@ -93,14 +93,14 @@ def test_it_knows_its_version(program):
 @pytest.mark.parametrize(
     ("command", "code", "hint"), [("demo", 1, "[sandbox]"), ("sandbox", 1, "[sandbox]"), ("manager", 2, "kubeconfig")]
 )
-def test_what_cannot_run_here_says_why_in_one_line(program, command, code, hint):
+def test_unavailable_command_fails_with_one_line_hint(program, command, code, hint):
     done = program.run("homelab-autoscaler", command)
-    (said,) = done.stderr.splitlines()
+    (line,) = done.stderr.splitlines()
     assert done.returncode == code
-    assert hint in said
+    assert hint in line
 
 
-def test_it_holds_no_installer_and_nothing_large_that_is_never_imported(program):
+def test_no_installer_or_large_unused_package_is_installed(program):
     files = json.loads(program.python(FILES))
     tops = {name.partition("/")[0] for name in files}
     assert not tops & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
@@ -108,26 +108,26 @@ def test_it_holds_no_installer_and_nothing_large_that_is_never_imported(program)
     assert sum(files.values()) < 90e6
 
 
-def test_libraries_have_bytecode_that_names_no_time(program):
+def test_library_bytecode_has_no_timestamp(program):
     flags = program.python("import urllib3; print(open(urllib3.__spec__.cached, 'rb').read()[4])")
     assert int(flags) == 1, "by hash, unchecked (PEP 552)"
 
 
 @pytest.mark.parametrize("driver", sorted(DRIVERS.keys() - {"wakeOnLan"}))
-def test_a_driver_switches_its_machine(program, driver, tmp_path):
+def test_driver_sends_power_command(program, driver, tmp_path):
     with DEVICES[driver](tmp_path) as device:
         for key, value in device.secrets.items():
             secrets = program.write_file(f"{driver}/device/{key}", value).parent
-        way = Action.OFF if device.off_only else Action.ON
+        action = Action.OFF if device.off_only else Action.ON
         command = ["homelab-autoscaler"]
-        if driver == "talos":  # its port is no setting
+        if driver == "talos":  # The Talos port is not configurable.
             moved = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
             command = ["python", "-c", f"{moved}; from homelab_autoscaler.cli.__main__ import main; exit(main())"]
-        done = program.run(*command, "power", "run", **job(driver, device.settings(), way), **{ENV_SECRETS: secrets})
-        assert (done.returncode, device.commands()) == (0, [way]), done
+        done = program.run(*command, "power", "run", **job(driver, device.settings(), action), **{ENV_SECRETS: secrets})
+        assert (done.returncode, device.commands()) == (0, [action]), done
 
 
-def test_a_wake_packet_leaves(program):
+def test_wake_on_lan_sends_magic_packet(program):
     with socket.socket(type=socket.SOCK_DGRAM) as card:
         card.bind(("127.0.0.1", 0))
         card.settimeout(60)
@@ -137,7 +137,7 @@ def test_a_wake_packet_leaves(program):
         assert card.recv(200).hex() == "ff" * 6 + "525400123456" * 16
 
 
-def test_the_manager_leads_serves_its_page_and_ends_well(program, tmp_path):
+def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_path):
     with InstalledCluster(tmp_path) as world:
         world.kubectl("apply", "--namespace=homelab-pools", "-k", str(ROOT / "config" / "samples"))
         login = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout

@@ -1,4 +1,4 @@
-"""The same sources give the same image, wherever and whenever Buildah builds them."""
+"""Image builds with Buildah are reproducible."""
 
 import os
 import shlex
@@ -13,11 +13,11 @@ from installed.cluster import ROOT
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(3600)]
 
-STRAYS = ("homelab_autoscaler/.env", "homelab_autoscaler/web/static/id_rsa", "api/homelab_api/names.py.orig")
+UNTRACKED_FILES = ("homelab_autoscaler/.env", "homelab_autoscaler/web/static/id_rsa", "api/homelab_api/names.py.orig")
 
 
 def checkout(folder):
-    """A copy with the times of now."""
+    """Copy the tracked files to `folder`, with new modification times."""
     for name in subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, folder / name)
@@ -40,12 +40,12 @@ def build(tmp_path):
     subprocess.run(["buildah", "rmi", *made], check=False)
 
 
-def test_two_builds_are_one_image_and_a_changed_line_is_one_new_layer(build, tmp_path):
+def test_builds_are_identical_and_source_change_affects_only_last_layer(build, tmp_path):
     first = build(checkout(tmp_path / "clean"), "--no-cache")
     assert not all(name.startswith("localhost/") for name in first.names), "no kubelet reads a short name like that"
 
     untidy = checkout(tmp_path / "untidy")
-    for name in STRAYS:
+    for name in UNTRACKED_FILES:
         (untidy / name).write_text("PASSWORD=hunter2")
     changed = untidy / "homelab_autoscaler" / "zones.py"
     changed.chmod(0o600)

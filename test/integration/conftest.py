@@ -1,4 +1,4 @@
-"""Our kinds on the control plane that the tests of a session share."""
+"""Fixtures for the control plane that all integration tests of a session share."""
 
 from pathlib import Path
 
@@ -9,11 +9,11 @@ SHIPPED = Path(__file__).parents[2] / "config" / "crd" / "bases"
 
 @pytest.fixture(scope="session")
 def admin(control_plane):
-    """A client of paths and bodies that may do everything."""
+    """Return a raw API client with administrator permissions."""
     return control_plane.client
 
 
 @pytest.fixture(scope="session")
-def our_kinds(control_plane):
-    """Installs our definitions as they are shipped, once."""
+def installed_crds(control_plane):
+    """Install the project's CRDs once per session."""
     control_plane.install_crds(SHIPPED)

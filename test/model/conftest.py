@@ -1,4 +1,4 @@
-"""The search is a package of its own beside its tests."""
+"""Put the `slotmodel` package on the import path."""
 
 import sys
 from pathlib import Path

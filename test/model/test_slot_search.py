@@ -1,8 +1,8 @@
-"""Every state of a slot that few changes of mind and few faults can lead to keeps the rules.
+"""All states of a slot that are reachable within small budgets satisfy the invariants.
 
-By default each start takes one of its wider bounds: `MODEL_SEED` chooses another one, `MODEL_WHOLE=1` takes all.
-`MODEL_INTENTS`, `MODEL_FAULTS`, `MODEL_HANDS` and `MODEL_SECONDS` (of processor time, for each start) go further. Run
-with `-s` to see how much was explored.
+By default each initial state uses one of its wider bounds. `MODEL_SEED` selects another, and `MODEL_WHOLE=1` uses all.
+`MODEL_INTENTS`, `MODEL_FAULTS` and `MODEL_HANDS` set custom budgets. `MODEL_SECONDS` limits the CPU time per initial
+state. Run with `-s` to see statistics.
 """
 
 import os
@@ -10,9 +10,9 @@ import random
 
 import pytest
 from slotmodel import scenarios
-from slotmodel.product import Product
+from slotmodel.object_store import clear_caches
 from slotmodel.search import Search
-from slotmodel.stored import forget_everything
+from slotmodel.system_under_test import SystemUnderTest
 
 SECONDS = float(os.environ.get("MODEL_SECONDS", "300"))
 BOUNDS = {
@@ -40,11 +40,11 @@ BOUNDS = {
     "an owner's machine that has just returned": [(2, 0, 0), (0, 1, 0)],
     "a machine that somebody has taken": [(1, 0, 1)],
 }
-"""(changes of mind, faults, hands at what is ours) that are exhausted."""
+"""Budgets to explore for each initial state: (user actions, faults, manual changes)."""
 
 
 def bounds(name):
-    """What is exhausted of a start: all of its bounds in one search, since they have most of their states in common."""
+    """Return the budgets for an initial state. They are searched together because they share most states."""
     further = [int(os.environ.get(f"MODEL_{budget}") or 0) for budget in ("INTENTS", "FAULTS", "HANDS")]
     if any(further):
         return [further]
@@ -56,16 +56,16 @@ def bounds(name):
 
 @pytest.fixture(scope="module")
 def search():
-    """One for all starts: much of what one leads to was explored from another."""
+    """One search for all initial states, so that shared states are explored once."""
     with pytest.MonkeyPatch.context() as patch:
-        yield Search(Product(patch), max_seconds=SECONDS)
-    forget_everything()
+        yield Search(SystemUnderTest(patch), max_seconds=SECONDS)
+    clear_caches()
 
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", BOUNDS)
 @pytest.mark.matrix
-def test_every_reachable_state_keeps_the_rules_and_finds_its_rest(search, name):
+def test_reachable_states_satisfy_invariants_and_converge(search, name):
     result = search.run([scenarios.start(name, *bound) for bound in bounds(name)])
     print(f"\n{name}: {result.report()}")
     assert not result.rule, result.report()

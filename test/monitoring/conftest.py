@@ -6,7 +6,7 @@ from virtual.metrics import MetricsProbe
 
 @pytest.fixture
 def cluster():
-    """On virtual time, with one machine that is off."""
+    """A cluster on virtual time with one powered-off machine."""
     with VirtualCluster() as running:
         running.start()
         running.group(drain={"timeout": "60s", "force": False})

@@ -1,4 +1,4 @@
-"""Dashboard and alerts, as far as they can be judged without Prometheus."""
+"""Static checks of the dashboard and alerts that need no Prometheus."""
 
 import re
 import runpy
@@ -11,19 +11,19 @@ from monitoring_config import ALERTS, DASHBOARD, ROOT, panel_queries, variable_s
 from homelab_api.v2alpha1 import Call, GroupCondition, SlotCondition, SlotPhase
 from homelab_autoscaler.monitoring.catalog import list_metrics
 
-OF_THE_TARGET = {"job", "instance", "namespace", "pod"}
-SERIES = {name: {*labels, *OF_THE_TARGET} for metric in list_metrics() for name, labels in metric.series.items()}
-WORDS = {"condition": {*SlotCondition, *GroupCondition}, "phase": set(SlotPhase), "call": set(Call)}
+TARGET_LABELS = {"job", "instance", "namespace", "pod"}
+SERIES = {name: {*labels, *TARGET_LABELS} for metric in list_metrics() for name, labels in metric.series.items()}
+LABEL_VALUES = {"condition": {*SlotCondition, *GroupCondition}, "phase": set(SlotPhase), "call": set(Call)}
 
 
 def labels_of(node):
-    """The labels of an expression's answer. Fails for a metric, a label or a word that does not exist."""
+    """Return the labels of an expression's result. Fail on an unknown metric, label or label value."""
     match node:
         case promql.VectorSelector():
             assert node.name in SERIES
             for matcher in node.matchers.matchers:
                 assert matcher.name in SERIES[node.name]
-                assert matcher.name not in WORDS or set(matcher.value.split("|")) <= WORDS[matcher.name]
+                assert matcher.name not in LABEL_VALUES or set(matcher.value.split("|")) <= LABEL_VALUES[matcher.name]
             return SERIES[node.name]
         case promql.AggregateExpr() if str(node.op) == "topk":
             parts = [node.expr]
@@ -52,24 +52,24 @@ def labels_of(node):
         "sum by (slot) (max by (group) (homelab_autoscaler_slot_phase))",
     ],
 )
-def test_what_does_not_exist_is_noticed(wrong):
+def test_checker_rejects_unknown_metric_label_or_value(wrong):
     with pytest.raises(AssertionError):
         labels_of(promql.parse(wrong))
 
 
-def test_the_committed_dashboard_is_what_the_code_says():
+def test_committed_dashboard_matches_generator():
     made = runpy.run_path(str(ROOT / "hack/generate_dashboard.py"))["dashboard"]()
     assert made == DASHBOARD, "run hack/generate_dashboard.py and commit what it writes"
 
 
-def test_queries_legends_and_variables_name_what_exists():
+def test_dashboard_uses_only_existing_metrics_and_labels():
     for title, legend, expression in panel_queries():
         assert set(re.findall(r"\{\{(\w+)\}\}", legend)) <= labels_of(promql.parse(expression)), title
     for label, selector in variable_selectors().items():
         assert label in labels_of(promql.parse(selector))
 
 
-def test_panels_have_ids_and_places_of_their_own_and_the_chosen_data_source():
+def test_panels_are_unique_do_not_overlap_and_use_datasource_variable():
     panels = DASHBOARD["panels"]
     assert len({panel["id"] for panel in panels}) == len({panel["title"] for panel in panels}) == len(panels)
     places = [panel["gridPos"] for panel in panels]
@@ -80,7 +80,7 @@ def test_panels_have_ids_and_places_of_their_own_and_the_chosen_data_source():
 
 
 @pytest.mark.parametrize("name", ALERTS)
-def test_an_alert_names_what_exists_and_leads_to_its_page(name):
+def test_alert_uses_existing_labels_and_links_to_runbook(name):
     rule = ALERTS[name]
     assert set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))) <= labels_of(promql.parse(rule["expr"]))
     link, page = rule["annotations"]["runbook_url"], (ROOT / "docs/monitoring.md").read_text()

@@ -1,4 +1,4 @@
-"""Objects for unit tests: a slot, a claim, a store and a clock that stands still until told."""
+"""Shared fixtures for unit tests: object builders, an in-memory store and a manual clock."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from homelab_autoscaler.settings import Settings
 NOON = datetime(2026, 3, 4, 12, 0, 0, tzinfo=UTC)
 
 
-class StillClock:
-    """A clock that moves only when someone sleeps or steps; sleeping runs `on_sleep` first."""
+class ManualClock:
+    """A clock that advances only in `step` and `sleep`. Each sleep first runs the `on_sleep` callbacks."""
 
     def __init__(self):
         self.elapsed = 0.0
@@ -45,7 +45,7 @@ class StillClock:
 
 @pytest.fixture
 def clock():
-    return StillClock()
+    return ManualClock()
 
 
 @pytest.fixture
@@ -80,7 +80,7 @@ def _slot(name, group="lab", *, uid=None, namespace="pool", status=None, annotat
 
 
 @pytest.fixture
-def slot_of():
+def make_slot():
     return _slot
 
 
@@ -100,8 +100,8 @@ def _claim(
     node_name="",
     **status,
 ):
-    live = phase in {None, "pending"}
-    committed = (not live) if committed is None else committed
+    is_pending = phase in {None, "pending"}
+    committed = (not is_pending) if committed is None else committed
     metadata = {
         "name": name or f"{slot.name}-claim",
         "namespace": slot.namespace,
@@ -122,7 +122,7 @@ def _claim(
 
 
 @pytest.fixture
-def claim_of():
+def make_claim():
     return _claim
 
 
@@ -145,11 +145,11 @@ def _job(slot, kind, *, name="job", owner=None, done=None, created=NOON):
 
 
 @pytest.fixture
-def job_of():
+def make_job():
     return _job
 
 
 @pytest.fixture
 def make():
-    """Builders of objects, see lab.objects."""
+    """Return the shared builders for slots, claims, Nodes and Jobs."""
     return Builders()

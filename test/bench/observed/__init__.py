@@ -1,1 +1,1 @@
-"""What the benches of whole managers share: a control plane and a manager as processes, seen from the outside."""
+"""Shared benchmark helpers that run the control plane, operator and agent as processes and measure them."""

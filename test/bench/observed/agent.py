@@ -1,4 +1,4 @@
-"""An agent as a process that says when it is ready to notice a program, and when it asks for its machine."""
+"""Runs the reclaim agent as a process that reports when it is ready and when it sends a request."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ def patch(self, path, body):
 Lookout._look_at_all, Api.patch = look, patch
 sys.exit(main(sys.argv[1:]))
 """
-"""The agent's own `main`, but for its rest between two requests, with words at the two moments that count."""
+"""The agent's `main`, with a shorter pause between requests and a printed line at the two measured moments."""
 
 
 class ObservedAgent:
-    """It ends with the context."""
+    """Context manager that runs an instrumented agent."""
 
     def __init__(self, *flags: str) -> None:
         self._process = subprocess.Popen(
@@ -50,24 +50,24 @@ class ObservedAgent:
         self._process.terminate()
         self._process.wait()
 
-    def armed(self) -> None:
-        """Wait until it has looked at all processes, and would notice the next one."""
-        while self._says() != "armed":
+    def wait_until_ready(self) -> None:
+        """Wait until the agent has scanned all processes and would detect a new one."""
+        while self._read_line() != "armed":
             pass
 
-    def asked(self) -> float:
-        """Wait until it sends a request; the instant, in seconds since the epoch."""
-        while (said := self._says()) == "armed":
+    def wait_for_request(self) -> float:
+        """Wait until the agent sends a request, and return the Unix time of sending."""
+        while (line := self._read_line()) == "armed":
             pass
-        return float(said)
+        return float(line)
 
     def memory(self) -> float:
-        """Resident MiB, at the highest."""
+        """Return the peak resident memory in MiB."""
         status = Path(f"/proc/{self._process.pid}/status").read_text()
         return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
     def cpu_seconds(self) -> float:
-        """Processor time so far, to the microsecond."""
+        """Return the CPU seconds used so far, with microsecond precision."""
         used = 0.0
         for thread in Path(f"/proc/{self._process.pid}/task").iterdir():
             with contextlib.suppress(FileNotFoundError):
@@ -75,12 +75,12 @@ class ObservedAgent:
         return used
 
     def share(self, seconds: float) -> float:
-        """Per cent of a core that it takes from now on."""
+        """Return the percentage of a core used during the next `seconds`."""
         before, begun = self.cpu_seconds(), time.monotonic()
         time.sleep(seconds)
         return (self.cpu_seconds() - before) / (time.monotonic() - begun) * 100
 
-    def _says(self) -> str:
+    def _read_line(self) -> str:
         assert self._process.stdout
         line = self._process.stdout.readline().strip()
         if not line:
@@ -88,7 +88,7 @@ class ObservedAgent:
         return line
 
 
-def crowd(count: int) -> list[subprocess.Popen[bytes]]:
-    """Processes that do nothing, so that there are `count` on this computer."""
+def spawn_idle_processes(count: int) -> list[subprocess.Popen[bytes]]:
+    """Start idle processes until this computer has `count` processes."""
     present = sum(name.isdigit() for name in os.listdir("/proc"))  # noqa: PTH208 - names are all that is needed
     return [subprocess.Popen(["sleep", "600"]) for _ in range(count - present)]

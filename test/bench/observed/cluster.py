@@ -1,6 +1,6 @@
-"""A control plane with simulated machines and a manager, each a process of its own; nothing is asked of their insides.
+"""Runs a simulated cluster and the operator as separate processes.
 
-What is measured comes from /proc, the Lease, the manager's metrics and the server's log of writes.
+Measurements come from /proc, the Lease, the operator's metrics and the API server's write log.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from homelab_simulation.demo.processes import ChildProcesses
 
 
-def slot_of(machine: str, group: str = pool.GROUP) -> JsonObject:
-    """A slot whose Jobs are small scripts: what is measured is the manager, not how fast Python starts."""
+def build_slot(machine: str, group: str = pool.GROUP) -> JsonObject:
+    """Return a slot with lightweight Jobs, so that their startup time does not dominate the results."""
     body = pool.slot(1, "")
     body["metadata"] |= {"name": machine, "labels": {names.LABEL_GROUP: group}}
     del body["spec"]["power"]
@@ -54,11 +54,11 @@ def _script(command: str, machine: str) -> JsonObject:
 
 
 class ObservedCluster:
-    """Processes end with `children`.
+    """A control plane and an operator whose processes are owned by `children`.
 
     Attributes:
-        client: of the control plane; there once that is started.
-        ports: of the manager that runs: `health`, `grpc`, `metrics`.
+        client: The API client, available after `start_control_plane`.
+        ports: The operator's `health`, `grpc` and `metrics` ports.
     """
 
     def __init__(self, directory: Path, children: ChildProcesses) -> None:
@@ -68,7 +68,7 @@ class ObservedCluster:
         self.ports = {"health": 0, "grpc": 0, "metrics": 0}
 
     def start_control_plane(self, machines: list[JsonObject]) -> None:
-        """Start it with these machines and our kinds."""
+        """Start the control plane with these machines and install the CRDs."""
         file = self.directory / "machines.yaml"
         file.write_text(json.dumps({"machines": machines}))
         self.children.start("control plane", ["sandbox", f"--data-dir={self.directory}", f"--machines={file}"])
@@ -81,7 +81,7 @@ class ObservedCluster:
         until(lambda: all(crd.established for crd in self.client.list(CustomResourceDefinition).items))
 
     def start_manager(self, *flags: str) -> float:
-        """Start a manager, the one before it stopped; seconds until it leads and its caches are filled."""
+        """Start or restart the operator. Return the seconds until it is the leader and its caches are synced."""
         self.children.stop_named("manager")
         before = self._lease().spec.acquire_time if self._lease() else None
         self.ports = {name: free_port() for name in self.ports}
@@ -110,20 +110,18 @@ class ObservedCluster:
         except OSError:
             return False
 
-    # --- the manager's process ----------------------------------------------------------------------------------
-
     def status(self, key: str) -> float:
-        """A figure of the manager's process, KiB."""
+        """Return a field of the operator's /proc status, in KiB."""
         text = Path(f"/proc/{self.children.named('manager').pid}/status").read_text()
         return float(next(line.split()[1] for line in text.splitlines() if line.startswith(f"{key}:")))
 
     def cpu_seconds(self) -> float:
-        """Processor time of the manager so far."""
+        """Return the CPU seconds that the operator has used."""
         fields = Path(f"/proc/{self.children.named('manager').pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def sleeps(self) -> dict[tuple[str, str], int]:
-        """How often each thread of the manager went to sleep so far, by its id and name: Linux counts that."""
+        """Return the operator's voluntary context switches by (thread id, thread name)."""
         found = {}
         for task in Path(f"/proc/{self.children.named('manager').pid}/task").iterdir():
             lines = dict(line.split(":", 1) for line in (task / "status").read_text().splitlines())
@@ -131,20 +129,18 @@ class ObservedCluster:
         return found
 
     def passes(self, controller: str) -> int:
-        """How many passes a controller of the manager has made so far, by its metrics."""
+        """Return a controller's reconcile count from the metrics."""
         with urllib.request.urlopen(f"http://127.0.0.1:{self.ports['metrics']}/metrics", timeout=30) as answer:
             lines = answer.read().decode().splitlines()
         counted = f'controller_runtime_reconcile_total{{controller="{controller}"'
         return int(sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(counted)))
 
-    # --- the server's log of writes -----------------------------------------------------------------------------
-
     def revision(self) -> int:
-        """The server's newest."""
+        """Return the API server's latest resourceVersion."""
         return int(self.client.list(Group, pool.NAMESPACE).resource_version)
 
     def writes(self, since: int, resource: str = "") -> list[JsonObject]:
-        """Every write after that revision, oldest first; of one resource if it is named."""
+        """Return the writes after revision `since`, oldest first, optionally for one resource."""
         chosen = f"&resource={resource}" if resource else ""
         answer = self.client.transport.request("GET", f"/sandbox/writes?since={since}{chosen}")
         found: list[JsonObject] = json.loads(answer.body)["writes"]
@@ -156,31 +152,31 @@ class ObservedCluster:
         def quiet() -> bool:
             revision = self.revision()
             time.sleep(5)
-            return not any(is_ours(write) for write in self.writes(revision))
+            return not any(is_counted_write(write) for write in self.writes(revision))
 
         until(quiet, 300)
 
 
-def ours(write: JsonObject) -> bool:
-    """A write of the manager."""
+def is_operator_write(write: JsonObject) -> bool:
+    """Return whether the operator made the write."""
     return bool(write["agent"] == "homelab-autoscaler")
 
 
-def is_ours(write: JsonObject) -> bool:
-    """One that counts."""
+def is_counted_write(write: JsonObject) -> bool:
+    """Return whether the operator made the write, excluding Leases, events and Group status."""
     report = write["resource"] == "groups" and write["subresource"]
-    return ours(write) and write["resource"] not in {"leases", "events"} and not report
+    return is_operator_write(write) and write["resource"] not in {"leases", "events"} and not report
 
 
-def instant(write: JsonObject) -> float:
-    """When it was committed."""
+def write_time(write: JsonObject) -> float:
+    """Return the Unix time at which the write was committed."""
     return datetime.fromisoformat(write["time"]).timestamp()
 
 
 def until(reached: Callable[[], bool], within: float = 120.0, *, every: float = 0.02) -> None:
-    """Wait for it."""
+    """Poll until `reached` returns true. Exit after `within` seconds."""
     end = time.monotonic() + within
     while not reached():
         if time.monotonic() > end:
-            sys.exit("the bench did not get on; is the computer busy?")
+            sys.exit("the benchmark timed out; is the computer busy?")
         time.sleep(every)

@@ -1,4 +1,4 @@
-"""Figures with their bars."""
+"""Prints benchmark results next to their targets."""
 
 from __future__ import annotations
 
@@ -11,34 +11,36 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Bar:
-    """A figure, how it is written, and the most it should be."""
+class Target:
+    """A measurement's title, target maximum (None for no target) and unit."""
 
     title: str
     most: float | None
     unit: str
 
 
-def show(bars: Mapping[str, Bar], heads: Sequence[str], results: Sequence[Mapping[str, float]]) -> None:
-    """Print a line for each figure that every result has, a column for each result."""
-    print(f"{'':64}" + "".join(f"{head:>14}" for head in heads) + f"{'bar':>14}")
-    for key, bar in bars.items():
+def print_table(targets: Mapping[str, Target], headings: Sequence[str], results: Sequence[Mapping[str, float]]) -> None:
+    """Print one column per result and one row per measurement that all results have."""
+    print(f"{'':64}" + "".join(f"{head:>14}" for head in headings) + f"{'target':>14}")
+    for key, target in targets.items():
         if not all(key in found for found in results):
             continue
-        cells = "".join(f"{number(found[key], bar.unit):>14}" for found in results)
-        print(f"{bar.title:64}{cells}{'-' if bar.most is None else f'<= {number(bar.most, bar.unit)}':>14}")
+        cells = "".join(f"{format_value(found[key], target.unit):>14}" for found in results)
+        print(
+            f"{target.title:64}{cells}{'-' if target.most is None else f'<= {format_value(target.most, target.unit)}':>14}"
+        )
 
 
-def number(value: float, unit: str) -> str:
-    """For the table."""
+def format_value(value: float, unit: str) -> str:
+    """Format a value with its unit."""
     return f"{value:.3g} {unit}" if value < 1000 else f"{value:.0f} {unit}"
 
 
 def p95(values: Sequence[float]) -> float:
-    """The value that 95 of 100 do not exceed."""
+    """Return the 95th percentile."""
     return statistics.quantiles(values, n=20)[18] if len(values) > 1 else values[0]
 
 
 def percentile(values: Sequence[float], part: float) -> float:
-    """The value that this part of all do not exceed; the highest of a few."""
+    """Return the quantile `part` (0 to 1). For small samples this can be the maximum."""
     return sorted(values)[min(len(values) - 1, int(len(values) * part))]

@@ -1,4 +1,4 @@
-"""Gives each Widget one status patch when it is seen: on our runtime."""
+"""Benchmark operator on this project's runtime. It patches the status of each Widget once."""
 
 import logging
 import sys
@@ -9,7 +9,7 @@ from widget import Widget
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, ManagerOptions, Result, load_config, run_process
 
 
-class SeeWidgets:
+class WidgetReconciler:
     """Writes status.seen where it is missing."""
 
     def __init__(self, manager: Manager) -> None:
@@ -29,7 +29,7 @@ def main() -> None:
     manager = Manager(ManagerOptions(config=load_config(sys.argv[1])))
     manager.cache.informer(Widget)
     ControllerBuilder(manager, "widgets").for_(Widget).with_options(workers=int(sys.argv[2])).complete(
-        SeeWidgets(manager)
+        WidgetReconciler(manager)
     )
     run_process(manager)
 

@@ -1,4 +1,4 @@
-"""The kind that both operators look after."""
+"""The custom resource that both benchmark operators reconcile."""
 
 from typing import ClassVar
 

@@ -1,7 +1,7 @@
-"""Gives each Widget one status patch when it is seen: on kopf.
+"""Benchmark operator on kopf. It patches the status of each Widget once.
 
-kopf has no pool of workers: it runs one task per object, and a limit on them would hold each slot until the object
-has been idle for seconds. So it runs unlimited, as most people run it.
+kopf runs one task per object. With a worker limit, each task would block a worker until its object has been idle for
+seconds, so no limit is set.
 """
 
 import logging
@@ -13,14 +13,14 @@ import kopf
 
 @kopf.on.startup()
 def configure(settings: kopf.OperatorSettings, **_) -> None:
-    """The leanest kopf can be for this task."""
+    """Disable the kopf features that this task does not need."""
     settings.posting.enabled = False
     settings.scanning.disabled = True
 
 
 @kopf.on.login()
 def login(**kwargs):
-    """From the kubeconfig, without an API client library: the least that kopf needs."""
+    """Log in with the kubeconfig, without loading an API client library."""
     return kopf.login_with_kubeconfig(**kwargs)
 
 

@@ -1,4 +1,4 @@
-"""One cluster for all stories. Each finds what it needs made, so that they can be told alone and in any order."""
+"""Fixtures for the scenarios. They share one cluster, and each can run alone or in any order."""
 
 import contextlib
 import os
@@ -20,15 +20,15 @@ from installed.cluster import ROOT
 
 from kube_sandbox.apimachinery.quantity import parse_quantity
 
-KEPT = ROOT / "build" / "e2e" / time.strftime("%Y%m%d-%H%M%S")
+ARTIFACTS_DIR = ROOT / "build" / "e2e" / time.strftime("%Y%m%d-%H%M%S")
 ENVIRONMENT = pytest.StashKey[str]()
-TOLD = pytest.StashKey[tuple]()
+SCENARIO_CONTEXT = pytest.StashKey[tuple]()
 
 
 @pytest.fixture(scope="session")
-def ground(tmp_path_factory):
+def e2e_environment(tmp_path_factory):
     with contextlib.ExitStack() as stack:
-        # Ended by a pipeline, the suite tidies up as after Ctrl-C.
+        # Treat SIGTERM from CI like Ctrl-C so that cleanup runs.
         stack.callback(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, signal.default_int_handler))
         variables = dict(os.environ)
         if POWER_URL not in variables:
@@ -36,7 +36,7 @@ def ground(tmp_path_factory):
                 pytest.exit(
                     f"E2E_IMAGE is set, but the sandbox runs no image: set {POWER_URL} too", pytest.ExitCode.USAGE_ERROR
                 )
-            variables |= stack.enter_context(simulated_environment(tmp_path_factory.mktemp("ground"), KEPT))
+            variables |= stack.enter_context(simulated_environment(tmp_path_factory.mktemp("ground"), ARTIFACTS_DIR))
         try:
             described = Environment.of(variables)
         except ValueError as error:
@@ -45,23 +45,23 @@ def ground(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def cluster(pytestconfig, ground):
-    with connect_to_cluster(ground) as found:
+def cluster(pytestconfig, e2e_environment):
+    with connect_to_cluster(e2e_environment) as found:
         pytestconfig.stash[ENVIRONMENT] = (
-            f"Kubernetes {found.get('/version')['gitVersion']}, installed with {ground.install}, "
-            f"autoscaler {autoscaler_image(ground, found)}"
+            f"Kubernetes {found.get('/version')['gitVersion']}, installed with {e2e_environment.install}, "
+            f"autoscaler {autoscaler_image(e2e_environment, found)}"
         )
         yield found
 
 
 @pytest.fixture(scope="session")
-def power(ground):
-    return PowerEndpoint(ground.power_url)
+def power(e2e_environment):
+    return PowerEndpoint(e2e_environment.power_url)
 
 
 @pytest.fixture(scope="session")
-def product(ground, cluster):
-    found = Installation(ground, cluster)
+def installation(e2e_environment, cluster):
+    found = Installation(e2e_environment, cluster)
     if traces := found.leftovers():
         text = f"this cluster has {traces[0]}, which the suite would delete: uninstall first, or take another cluster"
         pytest.exit(text, pytest.ExitCode.USAGE_ERROR)
@@ -70,43 +70,43 @@ def product(ground, cluster):
 
 
 @pytest.fixture(scope="session")
-def machines(product, ground, cluster, power):
-    """After `product`, which refuses a cluster that is in use."""
-    found = [Machine(name, node, power, cluster, ground.exec_command) for name, node in power.nodes().items()]
+def machines(installation, e2e_environment, cluster, power):
+    """Two test machines. Depends on `product`, which first rejects a cluster that is in use."""
+    found = [Machine(name, node, power, cluster, e2e_environment.exec_command) for name, node in power.nodes().items()]
     if len(found) < 2:
-        pytest.exit(f"{POWER_URL} lists {len(found)} machines: the stories need two", pytest.ExitCode.USAGE_ERROR)
+        pytest.exit(f"{POWER_URL} lists {len(found)} machines: the scenarios need two", pytest.ExitCode.USAGE_ERROR)
     return found[:2]
 
 
 @pytest.fixture(scope="session")
 def capacity(machines):
-    """What both machines have for pods, by their own word."""
+    """The smaller allocatable value of the two Nodes, for each resource."""
     set_power_manually(*machines, on=True)
     offers = [machine.node()["status"]["allocatable"] for machine in machines]
     return {name: min((offer[name] for offer in offers), key=parse_quantity) for name in ("cpu", "memory", "pods")}
 
 
 @pytest.fixture
-def undeclared(request, ground, cluster, power, product, capacity):
-    """A pool of which nothing is declared yet; whatever will be is removed afterwards."""
-    found = E2EPool(ground, cluster, power, capacity)
-    request.node.stash[TOLD] = (cluster, product, found)
+def empty_pool(request, e2e_environment, cluster, power, installation, capacity):
+    """A pool helper with no objects created yet. Its objects are deleted after the test."""
+    found = E2EPool(e2e_environment, cluster, power, capacity)
+    request.node.stash[SCENARIO_CONTEXT] = (cluster, installation, found)
     yield found
     found.remove()
 
 
 @pytest.fixture
-def pool(request, undeclared, product, machines):
-    """This release leads, the machines are off, and there is a group without slots."""
-    product.install(host_access=request.node.get_closest_marker("kubelet") is not None)
+def pool(request, empty_pool, installation, machines):
+    """An empty Group, with the operator installed and the machines off."""
+    installation.install(host_access=request.node.get_closest_marker("kubelet") is not None)
     set_power_manually(*machines, on=False)
-    undeclared.create_group()
-    return undeclared
+    empty_pool.create_group()
+    return empty_pool
 
 
 @pytest.fixture
-def workload(pool, ground, cluster, capacity):
-    found = Workload(cluster, ground.image, capacity["cpu"])
+def workload(pool, e2e_environment, cluster, capacity):
+    found = Workload(cluster, e2e_environment.image, capacity["cpu"])
     found.create()
     yield found
     found.remove()
@@ -114,25 +114,25 @@ def workload(pool, ground, cluster, capacity):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
-    """Looks at the cluster before fixtures tidy it up."""
+    """Collect diagnostics from the cluster before fixtures clean up."""
     report = yield
-    if TOLD in item.stash and (report.failed or report.when == "call"):
-        cluster, product, pool = item.stash[TOLD]
+    if SCENARIO_CONTEXT in item.stash and (report.failed or report.when == "call"):
+        cluster, product, pool = item.stash[SCENARIO_CONTEXT]
         timeline = ""
-        with _or_say_why_not(report):
+        with _report_collection_errors(report):
             timeline = artifacts.render_timeline(pool)
             report.user_properties.append(("timeline", timeline))
         if report.failed:
-            folder = KEPT / item.name / report.when
+            folder = ARTIFACTS_DIR / item.name / report.when
             report.user_properties.append(("kept", f"Logs and objects: {folder}"))
             files = {"failure.txt": report.longreprtext, "timeline.txt": timeline, **product.past_logs}
-            with _or_say_why_not(report):
+            with _report_collection_errors(report):
                 artifacts.save_artifacts(cluster, folder, files)
     return report
 
 
 @contextlib.contextmanager
-def _or_say_why_not(report):
+def _report_collection_errors(report):
     try:
         yield
     except Exception as error:  # noqa: BLE001 - a cluster that is broken must not hide what failed in it

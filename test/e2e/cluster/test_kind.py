@@ -1,4 +1,7 @@
-"""hack/kind as processes. No container runs: a script plays engine, kind and make, and a container is a file."""
+"""The scripts in hack/kind.
+
+A shell stub replaces the container engine, kind and make, and files stand for containers.
+"""
 
 import os
 import socket
@@ -16,7 +19,7 @@ from kube_sandbox.testing.sync import eventually
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 KIND = ROOT / "hack" / "kind"
-STAND_IN = """#!/bin/sh
+STUB_SCRIPT = """#!/bin/sh
 cd "${0%/*}"
 call="${0##*/} $*"
 echo "$call" >>calls
@@ -41,7 +44,7 @@ esac
 @pytest.fixture
 def host(tmp_path, monkeypatch):
     for name in ("docker", "podman", "kind", "helm", "make"):
-        (tmp_path / name).write_text(STAND_IN)
+        (tmp_path / name).write_text(STUB_SCRIPT)
         (tmp_path / name).chmod(0o755)
     for name, text in {"one": "true", "two": "true", "clusters": ""}.items():
         (tmp_path / name).write_text(text)
@@ -57,7 +60,7 @@ def run(host, *arguments, fails=""):
     return subprocess.run(command, env=os.environ | {"FAILS": fails}, capture_output=True, text=True, check=False)
 
 
-def test_without_an_engine_one_line_says_so_and_the_code_is_its_own(host):
+def test_missing_container_engine_exits_69_with_one_line(host):
     done = run(host, fails="* info")
 
     assert (done.returncode, done.stdout) == (69, "")
@@ -68,7 +71,7 @@ def test_without_an_engine_one_line_says_so_and_the_code_is_its_own(host):
 
 
 @pytest.mark.parametrize(("fails", "code"), [("", 0), ("make test-cluster *", 1)])
-def test_the_stories_get_a_ground_of_which_nothing_is_left_however_they_end(host, fails, code):
+def test_cluster_is_created_and_deleted_whether_scenarios_pass_or_fail(host, fails, code):
     done = run(host, "-k", "drain or cut", fails=fails)
 
     assert done.returncode == code, done.stderr
@@ -88,7 +91,7 @@ def test_the_stories_get_a_ground_of_which_nothing_is_left_however_they_end(host
         assert f"image.tar {ground.image}\nkind load" in calls
 
 
-def test_a_cluster_that_was_there_is_left_alone(host):
+def test_existing_cluster_is_not_modified(host):
     (host / "clusters").write_text("homelab-e2e")
 
     done = run(host)
@@ -106,12 +109,12 @@ def url(host):
         process.terminate()
 
 
-def test_the_endpoint_switches_its_containers_and_no_others(host, url):
+def test_power_endpoint_controls_only_its_own_containers(host, url):
     power, system = PowerEndpoint(url), f"{url}/redfish/v1/Systems/one"
     assert power.nodes() == {"one": "one", "two": "two"}
 
     power.switch("one", "off")
-    with (host / "halt").open("w"):  # The container takes until this is closed.
+    with (host / "halt").open("w"):  # The container keeps stopping until this FIFO is closed.
         assert (power.is_on("one"), http_request("GET", system).json()["PowerState"]) == (True, "PoweringOff")
         with pytest.raises(HttpStatusError, match="502"):
             power.switch("one", "on")
@@ -119,12 +122,12 @@ def test_the_endpoint_switches_its_containers_and_no_others(host, url):
     http_request("POST", f"{system}/Actions/ComputerSystem.Reset", {"ResetType": "On"})
     power.switch("one", "on")
     power.cut("two")
-    for machine, command, said in (
+    for machine, command, error in (
         ("two", "on", "502 docker start two: it does not work"),
         ("one", "dance", '400 .*"on" or "off"'),
         ("homelab-e2e-control-plane", "off", "404 .*there is one, two"),
     ):
-        with pytest.raises(HttpStatusError, match=said):
+        with pytest.raises(HttpStatusError, match=error):
             power.switch(machine, command)
 
     assert (power.is_on("one"), power.is_on("two")) == (True, False)

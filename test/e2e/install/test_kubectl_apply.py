@@ -1,4 +1,4 @@
-"""The install as a person does it: kubectl apply -k, once, again, with each component, and away again."""
+"""Installation with `kubectl apply -k`: first apply, repeated apply, components and deletion."""
 
 import os
 
@@ -30,15 +30,15 @@ def kubeconfig():
         yield str(server.kubeconfig)
 
 
-def verdicts(applied):
-    """Object to what kubectl says of it."""
+def apply_results(applied):
+    """Map each object to its kubectl result, for example "created"."""
     return dict(line.rsplit(" ", 1) for line in applied.stdout.splitlines())
 
 
-def test_the_default_install_applies_repeats_without_a_change_takes_the_samples_and_goes_away(kubeconfig):
-    first = verdicts(kubectl("apply", "-k", DEFAULT, kubeconfig=kubeconfig))
+def test_default_install_is_idempotent_accepts_samples_and_uninstalls(kubeconfig):
+    first = apply_results(kubectl("apply", "-k", DEFAULT, kubeconfig=kubeconfig))
     assert set(first.values()) == {"created"}
-    again = verdicts(kubectl("apply", "-k", DEFAULT, kubeconfig=kubeconfig))
+    again = apply_results(kubectl("apply", "-k", DEFAULT, kubeconfig=kubeconfig))
     assert again.keys() == first.keys()
     assert set(again.values()) == {"unchanged"}
     samples = str(ROOT / "config" / "samples")
@@ -53,7 +53,7 @@ def test_the_default_install_applies_repeats_without_a_change_takes_the_samples_
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("component", COMPONENTS)
-def test_each_component_builds_upon_the_default_install(component, tmp_path):
+def test_each_component_builds_on_default_install(component, tmp_path):
     config = os.path.relpath(ROOT / "config", tmp_path)
     content = {"resources": [f"{config}/default"], "components": [f"{config}/{component}"]}
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))

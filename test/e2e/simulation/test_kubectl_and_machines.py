@@ -1,4 +1,4 @@
-"""Real kubectl against a sandbox with machines: what a person types while trying it out."""
+"""Real kubectl against a sandbox with simulated machines."""
 
 import json
 import os
@@ -82,7 +82,7 @@ def kubectl(cluster, tmp_path):
     return Kubectl(cluster, tmp_path)
 
 
-def test_a_job_is_applied_waited_for_and_its_output_read_and_the_machine_appears(kubectl):
+def test_power_on_job_completes_and_node_joins(kubectl):
     kubectl("apply", "-f", "-", stdin=JOB)
     kubectl("wait", "--for=condition=Complete", "job/m1-startup", "--timeout=60s")
     assert kubectl("logs", "job/m1-startup") == "power on m1: accepted\n"
@@ -97,7 +97,7 @@ def test_a_job_is_applied_waited_for_and_its_output_read_and_the_machine_appears
     assert kubectl("get", "pods", "-o", "name") == ""
 
 
-def test_a_node_is_drained_within_its_budget_and_the_pods_move(kubectl):
+def test_drain_with_pdb_moves_pods_to_another_node(kubectl):
     kubectl("wait", "--for=create", "node/m2", "--timeout=60s")
     kubectl("apply", "-f", "-", stdin=WEB)
     kubectl("rollout", "status", "deployment/web", "--timeout=60s")

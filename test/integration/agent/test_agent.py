@@ -1,4 +1,4 @@
-"""A whole agent with the rights that it is meant to have, a real process, and its node on the control plane."""
+"""Tests of the reclaim agent with minimal RBAC permissions, real processes and an API server."""
 
 import contextlib
 import subprocess
@@ -21,7 +21,7 @@ MACHINE = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
 
 @pytest.fixture
 def node(control_plane):
-    """A node that states its machine."""
+    """Create a Node that reports a machine ID."""
     name = f"desk-{uuid.uuid4().hex[:8]}"
     client = control_plane.client
     client.create("/api/v1/nodes", {"metadata": {"name": name}})
@@ -32,7 +32,7 @@ def node(control_plane):
 
 @pytest.fixture
 def server(control_plane, namespace):
-    """The API server for somebody who may do what an agent has to do, and nothing else."""
+    """Return API server credentials with only the permissions that the agent needs."""
     user = f"agent-of-{namespace}"
     client = control_plane.client
     subjects = [{"kind": "User", "name": user, "apiGroup": "rbac.authorization.k8s.io"}]
@@ -57,8 +57,8 @@ def server(control_plane, namespace):
 
 
 @pytest.fixture
-def wants(control_plane, namespace, node):
-    """Writes the node's ConfigMap as the manager does; without patterns it goes."""
+def write_config(control_plane, namespace, node):
+    """Return a function that writes the agent's ConfigMap, or deletes it when given None."""
     maps = f"/api/v1/namespaces/{namespace}/configmaps"
     name = config_map_name(node)
 
@@ -88,7 +88,9 @@ def running(server, options):
 
 
 @pytest.mark.requirement("RECLAIM-1")
-def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, namespace, node, server, wants, tmp_path):
+def test_matching_process_adds_reclaim_annotation_to_node(
+    control_plane, namespace, node, server, write_config, tmp_path
+):
     def annotations():
         return control_plane.client.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}
 
@@ -96,15 +98,16 @@ def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, name
     (tmp_path / name).symlink_to("/bin/sleep")
     alive = tmp_path / "alive"
     with running(server, AgentOptions(node, namespace, MACHINE, alive_file=alive)) as agent:
-        wants(render_config([name]))
+        write_config(render_config([name]))
         control_plane.eventually(lambda: agent.watcher.source != "nothing", "it looks for the game")
         assert names.ANNOTATION_RECLAIM_REQUESTED not in annotations()
         game = subprocess.Popen([tmp_path / name, "600"])
         try:
             found = control_plane.eventually(
-                lambda: names.ANNOTATION_RECLAIM_REQUESTED in annotations() and annotations(), "the node says so"
+                lambda: names.ANNOTATION_RECLAIM_REQUESTED in annotations() and annotations(),
+                "the Node has the reclaim annotation",
             )
-            assert game.poll() is None  # nothing touches it
+            assert game.poll() is None  # The agent must not kill the process.
         finally:
             game.kill()
             game.wait()
@@ -118,40 +121,42 @@ def test_a_game_that_starts_brings_the_request_onto_its_node(control_plane, name
         assert alive.exists()
 
 
-def test_the_config_is_followed_and_what_went_unseen_is_noticed(control_plane, namespace, node, server, wants):
+def test_config_watch_follows_changes_including_missed_ones(control_plane, namespace, node, server, write_config):
     seen = []
     wanted = ConfigStore(namespace, node, seen.append)
 
     watch, stop = ConfigWatcher(AgentClient(server), wanted), threading.Event()
     following = threading.Thread(target=watch.run, args=(stop,), daemon=True)
 
-    def says(*commands):
+    def wait_for_patterns(*commands):
         control_plane.eventually(lambda: seen and seen[-1].commands == commands, f"it looks for {commands}")
 
-    wants(render_config(["hl-one"]))
+    write_config(render_config(["hl-one"]))
     api = AgentClient(server)
     wanted.refresh(api)
     api.close()
-    says(b"hl-one")
-    wants(None)
-    following.start()  # as after a watch that broke
-    says()
-    wants(render_config(["hl-two"]))
-    says(b"hl-two")
+    wait_for_patterns(b"hl-one")
+    write_config(None)
+    following.start()  # Simulate resuming after a broken watch.
+    wait_for_patterns()
+    write_config(render_config(["hl-two"]))
+    wait_for_patterns(b"hl-two")
     count = len(seen)
-    wants("match_commands = [")
+    write_config("match_commands = [")
     control_plane.eventually(lambda: len(seen) > count, "it has read the malformed one")
-    says(b"hl-two")
-    wants(None)
-    says()
+    wait_for_patterns(b"hl-two")
+    write_config(None)
+    wait_for_patterns()
     stop.set()
     watch.interrupt()
     following.join(30)
     assert not following.is_alive()
 
 
-def test_a_node_of_another_machine_gets_an_event_and_no_request(control_plane, namespace, node, server, wants):
-    wants(render_config(["argv:hl-elsewhere"]))
+def test_machine_id_mismatch_records_event_instead_of_reclaim_request(
+    control_plane, namespace, node, server, write_config
+):
+    write_config(render_config(["argv:hl-elsewhere"]))
     game = subprocess.Popen(["hl-elsewhere", "600"], executable="/bin/sleep")
     events = "/api/v1/namespaces/default/events"
     try:
@@ -162,7 +167,7 @@ def test_a_node_of_another_machine_gets_an_event_and_no_request(control_plane, n
                     for event in control_plane.client.list(events)["items"]
                     if event["involvedObject"]["name"] == node
                 ],
-                "an event says so",
+                "an event is recorded",
             )
     finally:
         game.kill()
@@ -172,7 +177,7 @@ def test_a_node_of_another_machine_gets_an_event_and_no_request(control_plane, n
     control_plane.client.delete(f"{events}/{event['metadata']['name']}")
 
 
-def test_a_defect_in_a_thread_ends_the_agent_instead_of_leaving_half_of_it(node, namespace, server, monkeypatch):
+def test_exception_in_thread_stops_the_agent(node, namespace, server, monkeypatch):
     agent = Agent(server, AgentOptions(node, namespace, MACHINE))
     monkeypatch.setattr(agent.annotator, "step", lambda: {}["a defect"])
     with pytest.raises(RuntimeError) as raised:

@@ -2,19 +2,19 @@ import pytest
 
 
 @pytest.fixture
-def api(admin, our_kinds):
+def api(admin, installed_crds):
     return admin
 
 
 @pytest.fixture
-def place(namespace):
-    """The path of our kinds in a namespace of the test's own."""
+def base_path(namespace):
+    """Return the API path of the project's group in the test namespace."""
     return f"/apis/infra.homecluster.dev/v2alpha1/namespaces/{namespace}"
 
 
 @pytest.fixture
-def home(namespace):
-    """The path of any kind of ours in that namespace."""
+def collection_path(namespace):
+    """Return a function that gives the collection path of a kind in the test namespace."""
 
     def path(kind):
         info = kind.resource

@@ -1,4 +1,4 @@
-"""What `kubectl get` shows of our kinds: the server's own Tables, asked for as kubectl asks."""
+"""Tests of the printer columns that `kubectl get` shows for the CRDs."""
 
 import pytest
 
@@ -6,17 +6,19 @@ from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 
 POD = {"image": "busybox"}
-MOVED = {"lastTransitionTime": "2026-01-01T00:00:00Z"}
+TRANSITION_TIME = {"lastTransitionTime": "2026-01-01T00:00:00Z"}
 
 
 @pytest.fixture
-def table(api, place):
+def table(api, base_path):
     def ask(plural, body):
         info = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": body.pop("kind")}
         status = body.pop("status")
-        api.create(f"{place}/{plural}", info | body)
-        api.patch(f"{place}/{plural}/{body['metadata']['name']}/status", {"status": status})
-        found = api.request("GET", f"{place}/{plural}", accept="application/json;as=Table;v=v1;g=meta.k8s.io").json()
+        api.create(f"{base_path}/{plural}", info | body)
+        api.patch(f"{base_path}/{plural}/{body['metadata']['name']}/status", {"status": status})
+        found = api.request(
+            "GET", f"{base_path}/{plural}", accept="application/json;as=Table;v=v1;g=meta.k8s.io"
+        ).json()
         titles = [column["name"] for column in found["columnDefinitions"]]
         return [dict(zip(titles, row["cells"], strict=True)) for row in found["rows"]]
 
@@ -24,7 +26,7 @@ def table(api, place):
 
 
 @pytest.mark.requirement("CLAIM-231", "STATE-77")
-def test_a_slot_shows_its_phase_pool_claim_and_last_end(table):
+def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
     (row,) = table(
         "nodes",
         {
@@ -35,8 +37,20 @@ def test_a_slot_shows_its_phase_pool_claim_and_last_end(table):
                 "phase": "booting",
                 "powerState": "off",
                 "conditions": [
-                    {**MOVED, "type": "Usable", "status": "False", "reason": "NodeUnusable", "message": "no network"},
-                    {**MOVED, "type": "Observed", "status": "True", "reason": "OnNotReady", "message": "no network"},
+                    {
+                        **TRANSITION_TIME,
+                        "type": "Usable",
+                        "status": "False",
+                        "reason": "NodeUnusable",
+                        "message": "no network",
+                    },
+                    {
+                        **TRANSITION_TIME,
+                        "type": "Observed",
+                        "status": "True",
+                        "reason": "OnNotReady",
+                        "message": "no network",
+                    },
                 ],
                 "claim": "w1-7f4b9c00",
                 "lastTransitionTime": "2026-01-01T00:00:00Z",
@@ -62,7 +76,7 @@ def test_a_slot_shows_its_phase_pool_claim_and_last_end(table):
 
 
 @pytest.mark.requirement("CLAIM-231")
-def test_a_claim_shows_a_deadline_that_is_still_to_come(table):
+def test_claim_columns_show_future_deadline(table):
     (row,) = table(
         "nodeclaims",
         {
@@ -96,8 +110,8 @@ def test_a_claim_shows_a_deadline_that_is_still_to_come(table):
 
 
 @pytest.mark.requirement("CLAIM-231", "FIELD-52")
-def test_a_claim_that_is_being_withdrawn_shows_for_how_long(api, place):
-    claims = f"{place}/nodeclaims"
+def test_deleting_claim_shows_time_since_deletion(api, base_path):
+    claims = f"{base_path}/nodeclaims"
     body = {
         "apiVersion": "infra.homecluster.dev/v2alpha1",
         "kind": "NodeClaim",
@@ -117,8 +131,8 @@ def test_a_claim_that_is_being_withdrawn_shows_for_how_long(api, place):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-231")
-def test_a_pool_shows_its_sizes(table):
-    frozen = {**MOVED, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}
+def test_group_columns_show_sizes(table):
+    frozen = {**TRANSITION_TIME, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}
     status = {"slots": 3, "on": 1, "off": 2, "target": 0, "health": "healthy", "lastScaleAction": "1 -> 0"}
     status["conditions"] = [frozen]
     (row,) = table("groups", {"kind": "Group", "metadata": {"name": "rack"}, "spec": {}, "status": status})
@@ -135,13 +149,19 @@ def test_a_pool_shows_its_sizes(table):
     }
 
 
-def test_a_schedule_shows_what_it_did_before_and_what_comes_next(api, home):
-    path = home(ScheduledMachine)
+def test_scheduled_machine_columns_show_schedule_and_next_action(api, collection_path):
+    path = collection_path(ScheduledMachine)
     schedule = {"daysOfWeek": ["mon-thu", "sat"], "hoursOfDay": ["9-17"]}
     body = {"metadata": {"name": "office"}, "spec": {"slotRef": {"name": "w1"}, "schedule": schedule}}
     api.create(path, {"apiVersion": "5spot.finos.org/v1alpha1", "kind": "ScheduledMachine", **body})
-    said = {**MOVED, "type": "Scheduled", "status": "True", "reason": "WindowOpen", "message": "closes Thu 18:00"}
-    status = {"phase": "Active", "inSchedule": True, "conditions": [said]}
+    condition = {
+        **TRANSITION_TIME,
+        "type": "Scheduled",
+        "status": "True",
+        "reason": "WindowOpen",
+        "message": "closes Thu 18:00",
+    }
+    status = {"phase": "Active", "inSchedule": True, "conditions": [condition]}
     api.patch(f"{path}/office/status", {"status": status})
     found = api.request("GET", path, accept="application/json;as=Table;v=v1;g=meta.k8s.io").json()
     titles = [column["name"] for column in found["columnDefinitions"]]

@@ -1,4 +1,4 @@
-"""Everything that the types can hold travels through the API server and back without a loss."""
+"""Tests that every model field survives a round trip through the API server."""
 
 from datetime import UTC, datetime, timedelta
 
@@ -300,45 +300,45 @@ FULL = [
     ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=SCHEDULE, slot_ref=SlotRef(name="w1"))),
 ]
 IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL)]
-OTHER_FORM = {".spec.slotRef", ".spec.slotRef.name"}
-"""What the second ScheduledMachine has instead of what is for Cluster API."""
+SLOT_BACKEND_FIELDS = {".spec.slotRef", ".spec.slotRef.name"}
+"""Fields that only the slot-backed ScheduledMachine sets. They exclude the Cluster API fields."""
 
 
-def leaves(schema, path=""):
-    """Paths of all fields of a schema, list items included."""
+def field_paths(schema, path=""):
+    """Yield the path of every field in a schema, including fields of list items."""
     for name, child in schema.get("properties", {}).items():
         yield f"{path}.{name}"
-        yield from leaves(child.get("items", child), f"{path}.{name}")
+        yield from field_paths(child.get("items", child), f"{path}.{name}")
 
 
-def holds(value, names):
-    """Whether any object on the way has the field set."""
+def has_value(value, names):
+    """Return whether the field path has a non-empty value, in any item of a list."""
     if isinstance(value, list):
-        return any(holds(entry, names) for entry in value)
+        return any(has_value(entry, names) for entry in value)
     if not names:
         return value not in (None, "", [], {}, 0)
-    return isinstance(value, dict) and holds(value.get(names[0]), names[1:])
+    return isinstance(value, dict) and has_value(value.get(names[0]), names[1:])
 
 
 @pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL[:-1], ids=IDS[:-1])
-def test_the_example_sets_every_field_that_the_schema_has(full):
+def test_example_sets_every_schema_field(full):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
     false = {".spec.drain.force", ".spec.deleteNodeObjects"}
     for part in ("spec", "status"):
-        for path in leaves(schema["properties"][part], f".{part}"):
+        for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith(".spec.power"):
-                continue  # A slot names one device of many, and then no scripts: see test_accepted_is_possible.
-            assert path in false | OTHER_FORM or holds(body, path.strip(".").split(".")), path
+                continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
+            assert path in false | SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
 @pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL, ids=IDS)
-def test_nothing_is_lost_between_the_types_and_the_api_server(api, home, full):
+def test_round_trip_preserves_spec_and_status(api, collection_path, full):
     body = full.to_json()
-    path = home(full)
+    path = collection_path(full)
     created = api.create(path, body, fieldValidation="Strict")
     assert created["spec"] == body["spec"]
     patched = api.patch(f"{path}/{full.name}/status", {"status": body["status"]}, fieldValidation="Strict")

@@ -1,4 +1,4 @@
-"""The shipped samples under the definitions as they are shipped."""
+"""Tests of config/samples against the CRDs."""
 
 from pathlib import Path
 
@@ -25,9 +25,9 @@ def manifests():
 
 
 @pytest.mark.parametrize("manifest", manifests())
-def test_a_sample_is_accepted_under_strict_validation_and_changes_only_by_defaults(api, home, manifest):
+def test_sample_passes_strict_validation_and_keeps_its_values(api, collection_path, manifest):
     manifest["metadata"].pop("namespace", None)
-    path = home(KINDS[manifest["apiVersion"], manifest["kind"]])
+    path = collection_path(KINDS[manifest["apiVersion"], manifest["kind"]])
     created = api.create(path, manifest, fieldValidation="Strict")
     for key, value in manifest["spec"].items():
         assert contains(created["spec"][key], value), key
@@ -41,6 +41,6 @@ def contains(found, wanted):
     return found == wanted
 
 
-def test_there_is_a_sample_of_each_kind_that_people_write():
+def test_every_user_facing_kind_has_a_sample():
     kinds = {manifest.values[0]["kind"] for manifest in manifests()}
     assert kinds == {"Group", "Node", "NodeClaim", "ScheduledMachine"}

@@ -1,7 +1,7 @@
-"""A day with the small autoscaler: it speaks real gRPC with mTLS to a provider over a memory store.
+"""Fixtures that run the simulated Cluster Autoscaler against the provider over gRPC with mTLS.
 
-Machines, kubelets, scheduler and the operator's controllers are a few lines of simulation on virtual time, so that a
-test can make any of them late, silent or broken.
+The provider uses an in-memory store. Machines, kubelets, the scheduler and the controllers are simulated on a fake
+clock, so a test can delay or break any of them.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from kube_sandbox.scheduling.fit import node_state, select_node
 
 
 class MemoryCluster:
-    """Nodes from the store, pods from a dictionary."""
+    """The autoscaler's view of the cluster, with Nodes from the store and pods from a dict."""
 
     def __init__(self, store, clock):
         self.store = store
@@ -60,8 +60,8 @@ class MemoryCluster:
         return True
 
 
-class Day:
-    """The pool, the machines, the pods and the autoscaler."""
+class AutoscalerEnv:
+    """A simulated pool with its machines, pods and autoscaler."""
 
     def __init__(self, store, clock, served, channel, options):
         self.store = store
@@ -83,13 +83,11 @@ class Day:
         self.restart_autoscaler()
 
     def restart_autoscaler(self, **changes):
-        """A new process: everything it remembered is gone."""
+        """Replace the autoscaler with a new one that has no in-memory state."""
         if changes:
             self.options = replace(self.options, **changes)
         self.cloud = ProviderClient(self.channel, self.options)
         self.autoscaler = Autoscaler(self.cluster, self.cloud, self.clock, self.options)
-
-    # --- declaring ----------------------------------------------------------------------------------------------
 
     def group(self, name="lab", slots=0, **spec):
         spec.setdefault("nodeReadinessTaints", [])
@@ -139,28 +137,26 @@ class Day:
         }
         return self.store.put(CoreNode.from_json(body))
 
-    # --- the simulated rest of the world ------------------------------------------------------------------------
-
     def work(self):
-        """The operator and the machines, as far as time has come."""
+        """Advance the simulated operator and machines to the current time."""
         now = self.clock.monotonic()
         for claim in self.store.all(NodeClaim):
             if claim.deleting:
-                self._go_down(claim, now)
+                self._shut_down(claim, now)
             elif claim.phase == "failed" and claim.committed:
-                self._reverse(claim, now)
+                self._cancel_failed_startup(claim, now)
             elif claim.phase == "pending":
                 self._booted_at[claim.uid] = now + self.boot_time
                 boot = {"status": {"phase": "booting", "startedAt": format_time(self.clock.now())}}
                 self.store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, **boot})
             elif claim.phase == "booting" and now >= self._booted_at[claim.uid]:
-                self._come_up(claim)
+                self._finish_startup(claim)
 
-    def _come_up(self, claim):
+    def _finish_startup(self, claim):
         slot = claim.slot_name
         if slot in self.broken:
             self.store.change(claim, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
-            self._digest(claim, "failed")
+            self._record_last_claim(claim, "failed")
         elif slot not in self.mute:
             provider_id = self.provider_ids.get(slot, claim_provider_id(claim))
             ready = "False" if slot in self.not_ready else "True"
@@ -169,17 +165,17 @@ class Day:
             if slot not in self.not_ready:
                 self.store.change(claim, {"status": {"phase": "ready", "nodeName": slot}})
 
-    def _reverse(self, claim, now):
-        """The shutdown of a boot that failed: until it is over, the slot is not free."""
+    def _cancel_failed_startup(self, claim, now):
+        """Simulate the shutdown after a failed startup. The slot is busy until it finishes."""
         if now >= self._off_at.setdefault(claim.uid, now + self.off_time):
             self.store.change(claim, {"metadata": {"finalizers": None}})
 
-    def _digest(self, claim, phase):
+    def _record_last_claim(self, claim, phase):
         last = {"name": claim.name, "uid": claim.uid, "phase": phase, "finishedAt": format_time(self.clock.now())}
         slot = self.store.get(Node, claim.slot_name, "pool")
         self.store.change(slot, {"status": {"lastClaim": last}})
 
-    def _go_down(self, claim, now):
+    def _shut_down(self, claim, now):
         if now < self._off_at.setdefault(claim.uid, now + self.off_time):
             return
         for node in self.store.all(CoreNode):
@@ -188,11 +184,11 @@ class Day:
                 for name, pod in list(self.cluster.pods_by_name.items()):
                     if pod["spec"].get("nodeName") == node.name:
                         del self.cluster.pods_by_name[name]
-        self._digest(claim, "completed")
+        self._record_last_claim(claim, "completed")
         self.store.erase(claim)
 
     def schedule(self):
-        """Bind pods that fit; tell the others so."""
+        """Bind the pods that fit and mark the others unschedulable."""
         pods = self.cluster.pods()
         for pod in pods:
             if pod["spec"].get("nodeName"):
@@ -212,7 +208,7 @@ class Day:
                 pod["status"] = {"phase": "Running"}
 
     def tick(self, seconds=None, loops=1):
-        """Let time pass, the world react, and the autoscaler loop."""
+        """Advance the clock, run the simulation and run one autoscaler loop, `loops` times."""
         for _ in range(loops):
             self.clock.step(seconds if seconds is not None else self.options.times.scan_interval)
             self.work()
@@ -220,7 +216,7 @@ class Day:
             self.autoscaler.loop_once()
 
     def until(self, condition, *, loops=400):
-        """Tick until the condition holds; fails if it never does."""
+        """Tick until the condition is true, or fail after `loops` ticks."""
         for _ in range(loops):
             if condition():
                 return
@@ -228,8 +224,6 @@ class Day:
         raise AssertionError(
             f"it never happened; journal: {[(e.kind, e.subject, e.text) for e in self.journal()[-20:]]}"
         )
-
-    # --- looking ------------------------------------------------------------------------------------------------
 
     def claims(self):
         return self.store.all(NodeClaim)
@@ -272,7 +266,7 @@ def every_generation(request):
 
 
 @pytest.fixture
-def day(clock, options):
+def env(clock, options):
     store = MemoryStore(clock)
     with serve(store, clock=clock) as served, served.channel() as channel:
-        yield Day(store, clock, served, channel, options)
+        yield AutoscalerEnv(store, clock, served, channel, options)

@@ -1,4 +1,4 @@
-"""Contract section 3: when the autoscaler calls what, and what an answer or an error leads to."""
+"""Tests of the order of the autoscaler's gRPC calls and of how it handles responses and errors."""
 
 import threading
 
@@ -28,25 +28,25 @@ ALL_CALLS = {
 }
 
 
-def first(day, *methods):
-    """Positions of the first calls of these methods."""
+def first_call_indexes(day, *methods):
+    """Return the index of the first call of each method."""
     names = [call.method for call in day.calls()]
     return [names.index(method) for method in methods]
 
 
 @pytest.mark.requirement("FAULT-93")
 @pytest.mark.parametrize("method", sorted(set(ALL_CALLS) - {"Refresh"}))
-def test_every_call_works_before_the_first_refresh(day, method):
-    day.group(slots=2)
+def test_every_call_works_before_the_first_refresh(env, method):
+    env.group(slots=2)
     if method == "NodeGroupDecreaseTargetSize":
-        day.cloud.increase("lab", 1)
-    getattr(day.cloud._stub, method)(ALL_CALLS[method], timeout=5)
+        env.cloud.increase("lab", 1)
+    getattr(env.cloud._stub, method)(ALL_CALLS[method], timeout=5)
 
 
 @pytest.mark.requirement("CLAIM-204")
 @pytest.mark.parametrize("method", ["PricingNodePrice", "PricingPodPrice", "NodeGroupGetOptions"])
-def test_the_optional_calls_are_unimplemented_unless_configured(day, method):
-    day.group(slots=1)
+def test_optional_calls_are_unimplemented_unless_configured(env, method):
+    env.group(slots=1)
     requests = {
         "PricingNodePrice": pb.PricingNodePriceRequest(
             node=pb.ExternalGrpcNode(name="t", labels={"infra.homecluster.dev/group": "lab"})
@@ -59,97 +59,97 @@ def test_the_optional_calls_are_unimplemented_unless_configured(day, method):
         request.startTimestamp.FromSeconds(0)
         request.endTimestamp.FromSeconds(3600)
     with pytest.raises(grpc.RpcError) as caught:
-        getattr(day.cloud._stub, method)(request, timeout=5)
+        getattr(env.cloud._stub, method)(request, timeout=5)
     assert caught.value.code() is grpc.StatusCode.UNIMPLEMENTED
 
 
-def test_one_loop_makes_its_calls_in_the_documented_order(day):
-    day.group(slots=2)
-    day.pod()
-    day.tick(loops=2)
-    assert first(day, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize") == sorted(
-        first(day, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize")
+def test_loop_makes_calls_in_documented_order(env):
+    env.group(slots=2)
+    env.pod()
+    env.tick(loops=2)
+    assert first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize") == sorted(
+        first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize")
     )
-    increase = first(day, "NodeGroupIncreaseSize")[0]
-    assert day.calls()[increase + 1].method == "NodeGroupTargetSize"
+    increase = first_call_indexes(env, "NodeGroupIncreaseSize")[0]
+    assert env.calls()[increase + 1].method == "NodeGroupTargetSize"
 
 
-def test_the_target_read_right_after_an_increase_has_grown(day):
-    day.group(slots=2)
-    before = day.cloud.target_size("lab")
-    day.cloud.increase("lab", 2)
-    assert day.cloud.target_size("lab") == before + 2
+def test_target_size_grows_immediately_after_increase(env):
+    env.group(slots=2)
+    before = env.cloud.target_size("lab")
+    env.cloud.increase("lab", 2)
+    assert env.cloud.target_size("lab") == before + 2
 
 
-def test_an_unreadable_backend_shows_in_refresh_and_the_loop_ends_there(day):
-    day.group(slots=1)
-    day.pod()
-    day.tick()
-    day.store.faults.append(Fault(TransportError("refused"), verb="list", kind=Group, times=2))
-    made = len(day.calls())
-    day.tick(loops=2)
-    later = day.calls()[made:]
+def test_store_error_fails_refresh_and_ends_the_loop(env):
+    env.group(slots=1)
+    env.pod()
+    env.tick()
+    env.store.faults.append(Fault(TransportError("refused"), verb="list", kind=Group, times=2))
+    made = len(env.calls())
+    env.tick(loops=2)
+    later = env.calls()[made:]
     assert [call.code for call in later if call.method == "Refresh"] == ["UNAVAILABLE", "UNAVAILABLE"]
     assert not [call for call in later if call.method in {"NodeGroupIncreaseSize", "NodeGroupNodes"}]
     assert all(call.code == "OK" for call in later if call.method == "NodeGroups")
-    day.until(day.wanted)
+    env.until(env.wanted)
 
 
-def test_a_node_of_nobody_is_asked_about_again_and_again_and_answers_none(day):
-    day.group(slots=1)
-    day.node("control-plane", provider_id="k3s://control-plane")
-    day.tick(loops=3)
-    asked = [call for call in day.calls("NodeGroupForNode") if call.subject == "control-plane"]
+def test_unmanaged_node_lookup_succeeds_on_every_loop(env):
+    env.group(slots=1)
+    env.node("control-plane", provider_id="k3s://control-plane")
+    env.tick(loops=3)
+    asked = [call for call in env.calls("NodeGroupForNode") if call.subject == "control-plane"]
     assert len(asked) > 3
     assert {call.code for call in asked} == {"OK"}
-    assert day.journal("NodeSkipped") == []
+    assert env.journal("NodeSkipped") == []
 
 
-def test_the_gpu_label_is_asked_once_and_cached_for_ever(day):
-    day.group(slots=1)
-    day.tick(loops=5)
-    assert len(day.calls("GPULabel")) == 1
+def test_gpu_label_is_requested_once(env):
+    env.group(slots=1)
+    env.tick(loops=5)
+    assert len(env.calls("GPULabel")) == 1
 
 
-def test_a_stopping_autoscaler_touches_no_machine(day):
-    day.group(slots=1)
-    day.pod()
-    day.until(day.running)
-    day.cloud.cleanup()
-    assert day.wanted() == ["lab-0"]
+def test_cleanup_keeps_machines_on(env):
+    env.group(slots=1)
+    env.pod()
+    env.until(env.running)
+    env.cloud.cleanup()
+    assert env.wanted() == ["lab-0"]
 
 
-def test_the_price_expander_takes_the_cheaper_group(day):
-    day.group("dear")
-    day.slot("d", "dear", pricing={"hourlyRate": "0.9", "podRate": "0.1"})
-    day.group("cheap")
-    day.slot("c", "cheap", pricing={"hourlyRate": "0.1", "podRate": "0.1"})
-    day.restart_autoscaler(expander="price")
-    day.pod()
-    day.until(day.wanted)
-    assert day.wanted() == ["c"]
+def test_price_expander_picks_cheaper_group(env):
+    env.group("dear")
+    env.slot("d", "dear", pricing={"hourlyRate": "0.9", "podRate": "0.1"})
+    env.group("cheap")
+    env.slot("c", "cheap", pricing={"hourlyRate": "0.1", "podRate": "0.1"})
+    env.restart_autoscaler(expander="price")
+    env.pod()
+    env.until(env.wanted)
+    assert env.wanted() == ["c"]
 
 
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_36])
-def test_prices_are_understood_in_both_forms_of_the_period(day, generation):
-    day.group()
-    day.slot("a", pricing={"hourlyRate": "0.5", "podRate": "0.25"})
-    day.restart_autoscaler(generation=generation)
-    template = day.cloud.template("lab")
-    assert day.cloud.node_price(template, 1_700_000_000, 7200) == pytest.approx(1.0)
-    assert day.cloud.pod_price(1_700_000_000, 7200) == pytest.approx(0.5)
+def test_pricing_accepts_both_period_formats(env, generation):
+    env.group()
+    env.slot("a", pricing={"hourlyRate": "0.5", "podRate": "0.25"})
+    env.restart_autoscaler(generation=generation)
+    template = env.cloud.template("lab")
+    assert env.cloud.node_price(template, 1_700_000_000, 7200) == pytest.approx(1.0)
+    assert env.cloud.pod_price(1_700_000_000, 7200) == pytest.approx(0.5)
 
 
-def test_a_refused_increase_backs_the_group_off_and_names_the_cause(day):
-    day.group(slots=1, maxSize=1)
-    slot = day.slot("lab-1")
-    day.pod()
-    # Somebody else takes a machine between NodeGroups and IncreaseSize.
-    day.store.faults.append(
+def test_rejected_increase_backs_off_group_and_reports_cause(env):
+    env.group(slots=1, maxSize=1)
+    slot = env.slot("lab-1")
+    env.pod()
+    # A manual claim is created between NodeGroups and IncreaseSize.
+    env.store.faults.append(
         Fault(
             verb="list",
             kind=NodeClaim,
-            before=lambda: day.store.put(
+            before=lambda: env.store.put(
                 NodeClaim.from_json(
                     {
                         "metadata": {"name": "by-hand", "namespace": "pool"},
@@ -159,26 +159,26 @@ def test_a_refused_increase_backs_the_group_off_and_names_the_cause(day):
             ),
         )
     )
-    day.tick()
-    (failed,) = day.journal("FailedToScaleUp")
+    env.tick()
+    (failed,) = env.journal("FailedToScaleUp")
     assert "lab" in failed.text
     assert "maxSize is 1" in failed.text
-    assert day.autoscaler.memory.is_backed_off("lab", day.clock.monotonic())
+    assert env.autoscaler.memory.is_backed_off("lab", env.clock.monotonic())
 
 
-def test_an_error_text_names_the_group(day):
+def test_error_message_names_the_group(env):
     with pytest.raises(CallError, match='"nowhere"'):
-        day.cloud.target_size("nowhere")
+        env.cloud.target_size("nowhere")
 
 
 @pytest.mark.requirement("FAULT-85", "FIELD-24")
-def test_an_increase_whose_answer_comes_too_late_leaves_nothing_behind(day):
-    day.group(slots=2)
+def test_timed_out_increase_leaves_no_claim(env):
+    env.group(slots=2)
     never = threading.Event()
-    day.store.faults.append(Fault(verb="create", kind=NodeClaim, before=lambda: never.wait(0.5)))
+    env.store.faults.append(Fault(verb="create", kind=NodeClaim, before=lambda: never.wait(0.5)))
     with pytest.raises(grpc.RpcError) as caught:
-        day.cloud._stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=0.2)
+        env.cloud._stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=0.2)
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    day.cloud.increase("lab", 2)  # waits for the group's lock, so the late call is over
-    assert day.cloud.target_size("lab") == 2
-    assert len(day.claims()) == 2
+    env.cloud.increase("lab", 2)  # This waits for the group lock, so the timed-out call has finished.
+    assert env.cloud.target_size("lab") == 2
+    assert len(env.claims()) == 2

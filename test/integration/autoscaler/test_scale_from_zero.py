@@ -1,4 +1,4 @@
-"""Contract section 5: what the template must say for the first machine to be asked for."""
+"""Tests of how the node template drives scale-up from zero."""
 
 import pytest
 
@@ -18,138 +18,138 @@ from homelab_simulation.autoscaler.options import AutoscalerOptions
         {"tier": "gold"},
     ],
 )
-def test_pods_that_select_by_label_get_a_machine(day, every_generation, selector):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(nodeLabels={"tier": "gold"})
-    day.slot("a", nodeLabels={"disk": "ssd"})
-    day.pod(nodeSelector=selector)
-    day.tick(loops=2)
-    assert day.wanted() == ["a"]
+def test_matching_node_selector_triggers_scale_up(env, every_generation, selector):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(nodeLabels={"tier": "gold"})
+    env.slot("a", nodeLabels={"disk": "ssd"})
+    env.pod(nodeSelector=selector)
+    env.tick(loops=2)
+    assert env.wanted() == ["a"]
 
 
-def test_pods_that_select_a_label_that_no_machine_has_ask_for_none(day):
-    day.group(slots=1)
-    day.pod(nodeSelector={"zone": "moon"})
-    day.tick(loops=3)
-    assert day.wanted() == []
-    assert day.journal("NotTriggerScaleUp")
+def test_unmatched_node_selector_triggers_no_scale_up(env):
+    env.group(slots=1)
+    env.pod(nodeSelector={"zone": "moon"})
+    env.tick(loops=3)
+    assert env.wanted() == []
+    assert env.journal("NotTriggerScaleUp")
 
 
-def test_a_pod_larger_than_the_template_asks_for_no_machine(day):
-    day.group(slots=1)
-    day.pod("5")
-    day.tick(loops=3)
-    assert day.wanted() == []
+def test_pod_larger_than_template_triggers_no_scale_up(env):
+    env.group(slots=1)
+    env.pod("5")
+    env.tick(loops=3)
+    assert env.wanted() == []
 
 
-def test_pods_are_packed_by_the_template(day):
-    day.group(slots=3)
+def test_pods_are_bin_packed_by_template_capacity(env):
+    env.group(slots=3)
     for _ in range(4):
-        day.pod("2")
-    day.tick(loops=2)
-    assert len(day.wanted()) == 2
+        env.pod("2")
+    env.tick(loops=2)
+    assert len(env.wanted()) == 2
 
 
-def test_a_lasting_taint_must_be_tolerated(day):
+def test_permanent_taint_requires_toleration(env):
     taint = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
-    day.group(slots=2, nodeTaints=[taint])
-    day.pod()
-    day.tick(loops=3)
-    assert day.wanted() == []
-    day.pod(tolerations=[{"key": "dedicated", "operator": "Exists"}])
-    day.tick(loops=2)
-    assert len(day.wanted()) == 1
+    env.group(slots=2, nodeTaints=[taint])
+    env.pod()
+    env.tick(loops=3)
+    assert env.wanted() == []
+    env.pod(tolerations=[{"key": "dedicated", "operator": "Exists"}])
+    env.tick(loops=2)
+    assert len(env.wanted()) == 1
 
 
 @pytest.mark.requirement("FIELD-30")
-def test_readiness_taints_do_not_keep_pods_away(day):
+def test_readiness_taints_do_not_block_scale_up(env):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
-    day.group(slots=1, nodeReadinessTaints=[taint], nodeTaints=[taint])
-    day.pod()
-    day.tick(loops=2)
-    assert day.wanted() == ["lab-0"]
+    env.group(slots=1, nodeReadinessTaints=[taint], nodeTaints=[taint])
+    env.pod()
+    env.tick(loops=2)
+    assert env.wanted() == ["lab-0"]
 
 
-def test_a_machine_with_a_startup_taint_is_on_its_way_and_no_second_one_is_asked_for(day):
+def test_node_with_startup_taint_counts_as_upcoming(env):
     key = "node.cilium.io/agent-not-ready"
-    day.restart_autoscaler(startup_taints=(key,))
-    day.group(slots=2)
-    day.pod()
-    day.until(day.wanted)
-    (slot,) = day.wanted()
-    day.mute.add(slot)
-    day.node(slot, taints=[{"key": key, "effect": "NoExecute"}], labels={names.LABEL_GROUP: "lab"})
-    day.tick(loops=5)
-    assert day.wanted() == [slot]
+    env.restart_autoscaler(startup_taints=(key,))
+    env.group(slots=2)
+    env.pod()
+    env.until(env.wanted)
+    (slot,) = env.wanted()
+    env.mute.add(slot)
+    env.node(slot, taints=[{"key": key, "effect": "NoExecute"}], labels={names.LABEL_GROUP: "lab"})
+    env.tick(loops=5)
+    assert env.wanted() == [slot]
 
 
 @pytest.mark.requirement("FIELD-27")
-def test_a_node_that_is_ready_but_not_yet_untainted_still_is_on_its_way(day):
-    day.group(slots=2)
-    day.pod()
-    day.until(day.wanted)
-    (slot,) = day.wanted()
-    day.mute.add(slot)
-    day.node(slot, taints=[{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}])
-    day.tick(loops=5)
-    assert day.wanted() == [slot]
+def test_ready_node_with_not_ready_taint_counts_as_upcoming(env):
+    env.group(slots=2)
+    env.pod()
+    env.until(env.wanted)
+    (slot,) = env.wanted()
+    env.mute.add(slot)
+    env.node(slot, taints=[{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}])
+    env.tick(loops=5)
+    assert env.wanted() == [slot]
 
 
-def test_without_any_template_the_slots_capacity_is_used(day):
-    day.group(template=None)
-    day.slot("a", capacity={"cpu": "8", "memory": "16Gi"})
-    day.pod("6")
-    day.tick(loops=2)
-    assert day.wanted() == ["a"]
+def test_slot_capacity_is_used_without_template(env):
+    env.group(template=None)
+    env.slot("a", capacity={"cpu": "8", "memory": "16Gi"})
+    env.pod("6")
+    env.tick(loops=2)
+    assert env.wanted() == ["a"]
 
 
 @pytest.mark.slow
-def test_a_group_of_which_nothing_is_known_is_valid_and_keeps_no_other_group_from_growing(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group("unknown", slots=1, template=None)
-    day.group("known", slots=1)
-    day.pod()
-    day.tick(loops=2)
-    assert day.wanted() == ["known-0"]
-    assert day.journal("TemplateFailed") == []
+def test_group_without_capacity_does_not_block_other_groups(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group("unknown", slots=1, template=None)
+    env.group("known", slots=1)
+    env.pod()
+    env.tick(loops=2)
+    assert env.wanted() == ["known-0"]
+    assert env.journal("TemplateFailed") == []
 
 
-def test_a_gpu_group_is_asked_for_pods_with_a_gpu_and_its_nodes_count_as_ready(day):
+def test_gpu_pod_scales_up_gpu_group(env):
     labels = {"nvidia.com/gpu.product": "T4"}
     template = {"capacity": {"cpu": "4", "memory": "8Gi", "nvidia.com/gpu": "1"}, "labels": labels}
-    day.group("plain", slots=1)
-    day.group("gpu", slots=1, template=template)
-    assert day.cloud.gpu_label() == "nvidia.com/gpu.product"
-    assert day.cloud.gpu_types() == ["T4"]
+    env.group("plain", slots=1)
+    env.group("gpu", slots=1, template=template)
+    assert env.cloud.gpu_label() == "nvidia.com/gpu.product"
+    assert env.cloud.gpu_types() == ["T4"]
     containers = [{"resources": {"requests": {"cpu": "1"}, "limits": {"nvidia.com/gpu": "1"}}}]
-    day.pod(containers=containers)
-    day.tick(loops=2)
-    assert day.wanted() == ["gpu-0"]
+    env.pod(containers=containers)
+    env.tick(loops=2)
+    assert env.wanted() == ["gpu-0"]
 
 
-def test_a_live_node_replaces_the_template_once_it_is_stable(day):
-    day.group(slots=2, template={"capacity": {"cpu": "2", "memory": "8Gi"}})
-    day.pod("2")
-    day.until(day.running)
-    day.tick(120)
-    asked = len(day.calls("NodeGroupTemplateNodeInfo"))
-    day.tick(loops=3)
-    assert len(day.calls("NodeGroupTemplateNodeInfo")) == asked
-    assert day.store.get(CoreNode, "lab-0").status.capacity["cpu"] == "4"
-    day.pod("4")  # fits only on what the live node has shown
-    day.until(lambda: len(day.wanted()) == 2)
+def test_stable_node_replaces_template(env):
+    env.group(slots=2, template={"capacity": {"cpu": "2", "memory": "8Gi"}})
+    env.pod("2")
+    env.until(env.running)
+    env.tick(120)
+    asked = len(env.calls("NodeGroupTemplateNodeInfo"))
+    env.tick(loops=3)
+    assert len(env.calls("NodeGroupTemplateNodeInfo")) == asked
+    assert env.store.get(CoreNode, "lab-0").status.capacity["cpu"] == "4"
+    env.pod("4")  # This pod fits the real node but not the template.
+    env.until(lambda: len(env.wanted()) == 2)
 
 
-def test_min_size_is_enforced_only_when_the_autoscaler_is_told_to(day):
-    day.group(slots=2, minSize=1)
-    day.tick(loops=3)
-    assert day.wanted() == []
-    day.restart_autoscaler(enforce_min_size=True)
-    day.tick()
-    assert len(day.wanted()) == 1
+def test_min_size_is_enforced_only_when_enabled(env):
+    env.group(slots=2, minSize=1)
+    env.tick(loops=3)
+    assert env.wanted() == []
+    env.restart_autoscaler(enforce_min_size=True)
+    env.tick()
+    assert len(env.wanted()) == 1
 
 
-def test_the_default_flags_are_the_documented_ones():
+def test_default_options_match_documented_flags():
     options = AutoscalerOptions()
     times = options.times
     assert (times.scan_interval, times.max_node_provision_time, times.scale_down_unneeded_time) == (10, 900, 600)

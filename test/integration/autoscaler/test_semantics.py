@@ -1,4 +1,4 @@
-"""Contract section 4: what the autoscaler concludes from sizes, ids, states and time."""
+"""Tests of how the autoscaler interprets the provider's sizes, IDs, instance states and timeouts."""
 
 from dataclasses import replace
 from datetime import timedelta
@@ -16,248 +16,233 @@ NEW = [Generation.V1_35, Generation.V1_36]
 
 
 @pytest.fixture
-def running(day):
-    """One machine up with a pod on it."""
-    day.group(slots=3)
-    day.pod("3")
-    day.until(day.running)
-    return day
-
-
-# --- 4.1 sizes ----------------------------------------------------------------------------------------------------
+def running(env):
+    """Return an environment with one running machine that has a pod."""
+    env.group(slots=3)
+    env.pod("3")
+    env.until(env.running)
+    return env
 
 
 @pytest.mark.slow
-def test_4_1_machines_on_their_way_are_counted_so_pods_do_not_ask_twice(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(slots=3)
-    day.pod()
-    day.boot_time = 300.0
-    day.tick(loops=20)
-    assert len(day.wanted()) == 1
-    assert [entry.text for entry in day.journal("ScaledUp")] == ["+1"]
+def test_booting_machine_prevents_second_scale_up(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(slots=3)
+    env.pod()
+    env.boot_time = 300.0
+    env.tick(loops=20)
+    assert len(env.wanted()) == 1
+    assert [entry.text for entry in env.journal("ScaledUp")] == ["+1"]
 
 
 @pytest.mark.slow
-def test_4_1_a_registered_node_that_is_not_ready_yet_still_is_on_its_way(day):
-    day.group(slots=3)
-    day.pod()
-    day.not_ready.add("lab-0")
-    day.tick(loops=20)
-    assert len(day.wanted()) == 1
+def test_registered_unready_node_counts_as_upcoming(env):
+    env.group(slots=3)
+    env.pod()
+    env.not_ready.add("lab-0")
+    env.tick(loops=20)
+    assert len(env.wanted()) == 1
 
 
-def test_4_1_the_target_never_follows_power_or_readiness(running):
+def test_target_size_ignores_node_readiness(running):
     node = running.store.get(CoreNode, "lab-0")
     running.store.change(node, {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}})
     running.tick(loops=5)
     assert running.cloud.target_size("lab") == 1
 
 
-def test_4_1_max_size_is_the_guard_after_a_restart_forgot_what_is_upcoming(day):
-    day.group(slots=4, maxSize=2)
-    day.pod()
-    day.boot_time = 600.0
-    day.tick(loops=3)
-    assert len(day.wanted()) == 1
+def test_max_size_limits_scale_up_after_autoscaler_restarts(env):
+    env.group(slots=4, maxSize=2)
+    env.pod()
+    env.boot_time = 600.0
+    env.tick(loops=3)
+    assert len(env.wanted()) == 1
     for _ in range(3):
-        day.restart_autoscaler(generation=Generation.V1_36)
-        day.tick(loops=3)
-    assert len(day.wanted()) == 2
-    assert day.journal("FailedToScaleUp") == []
-
-
-# --- 4.2 ids ------------------------------------------------------------------------------------------------------
+        env.restart_autoscaler(generation=Generation.V1_36)
+        env.tick(loops=3)
+    assert len(env.wanted()) == 2
+    assert env.journal("FailedToScaleUp") == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-15")
 @pytest.mark.parametrize("provider_id", ["", "k3s://lab-0", "azure:///subscriptions/A/lab-0"])
-def test_4_2_a_node_with_any_provider_id_is_never_taken_for_unregistered(day, provider_id):
-    day.group(slots=1)
+def test_node_with_any_provider_id_counts_as_registered(env, provider_id):
+    env.group(slots=1)
     if provider_id:
-        day.provider_ids["lab-0"] = provider_id
-    day.pod()
-    day.until(day.running)
-    day.tick(60, loops=30)
-    assert day.journal("UnregisteredRemoved") == []
-    assert day.running()
+        env.provider_ids["lab-0"] = provider_id
+    env.pod()
+    env.until(env.running)
+    env.tick(60, loops=30)
+    assert env.journal("UnregisteredRemoved") == []
+    assert env.running()
 
 
 @pytest.mark.slow
-def test_4_2_a_provider_id_that_is_set_late_takes_the_placeholders_place(day):
-    day.group(slots=1)
-    day.provider_ids["lab-0"] = "k3s://lab-0"
-    day.pod()
-    day.until(lambda: day.autoscaler.memory.unregistered_since)
-    (placeholder,) = day.autoscaler.memory.unregistered_since
+def test_late_provider_id_replaces_placeholder(env):
+    env.group(slots=1)
+    env.provider_ids["lab-0"] = "k3s://lab-0"
+    env.pod()
+    env.until(lambda: env.autoscaler.memory.unregistered_since)
+    (placeholder,) = env.autoscaler.memory.unregistered_since
     assert placeholder.startswith("homelab://pool/lab-0/")
-    day.until(day.running)
-    day.tick(loops=15)
-    assert [instance.id for instance in day.autoscaler.memory.instances["lab"]] == ["k3s://lab-0"]
-    assert day.autoscaler.memory.unregistered_since == {}
+    env.until(env.running)
+    env.tick(loops=15)
+    assert [instance.id for instance in env.autoscaler.memory.instances["lab"]] == ["k3s://lab-0"]
+    assert env.autoscaler.memory.unregistered_since == {}
 
 
 @pytest.mark.slow
-def test_4_2_each_boot_of_a_slot_has_an_id_of_its_own(day):
-    day.group(slots=1)
+def test_each_startup_has_a_unique_instance_id(env):
+    env.group(slots=1)
     seen = set()
     for _ in range(2):
-        name = day.pod()
-        day.until(day.running)
-        (claim,) = day.claims()
+        name = env.pod()
+        env.until(env.running)
+        (claim,) = env.claims()
         seen.add(claim_provider_id(claim))
-        del day.cluster.pods_by_name[name]
-        day.until(lambda: not day.claims())
+        del env.cluster.pods_by_name[name]
+        env.until(lambda: not env.claims())
     assert len(seen) == 2
-    assert day.journal("UnregisteredRemoved") == []
-
-
-# --- 4.3 states and errors ----------------------------------------------------------------------------------------
+    assert env.journal("UnregisteredRemoved") == []
 
 
 @pytest.mark.slow
-def test_4_3_a_failed_boot_frees_the_pods_for_another_group_at_once(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group("a", slots=1, template={"capacity": {"cpu": "3", "memory": "2Gi"}})
-    day.group("b", slots=1)
-    day.broken.add("a-0")
-    day.off_time = 600.0
-    day.pod("3")
-    begun = day.clock.monotonic()
-    day.until(lambda: "b-0" in day.wanted())
-    assert [entry.about for entry in day.journal("ScaledUp")] == ["a", "b"]
-    assert day.clock.monotonic() - begun < 120
+def test_failed_startup_falls_back_to_another_group_quickly(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group("a", slots=1, template={"capacity": {"cpu": "3", "memory": "2Gi"}})
+    env.group("b", slots=1)
+    env.broken.add("a-0")
+    env.off_time = 600.0
+    env.pod("3")
+    begun = env.clock.monotonic()
+    env.until(lambda: "b-0" in env.wanted())
+    assert [entry.about for entry in env.journal("ScaledUp")] == ["a", "b"]
+    assert env.clock.monotonic() - begun < 120
 
 
 @pytest.mark.slow
-def test_4_3_one_failed_boot_of_several_shrinks_the_request_and_backs_the_group_off(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group("a", slots=3)
-    day.broken.add("a-0")
-    day.mute.add("a-1")
+def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group("a", slots=3)
+    env.broken.add("a-0")
+    env.mute.add("a-1")
     for _ in range(3):
-        day.pod()
-    day.until(lambda: day.journal("ScaleUpFailed"))
-    (failure,) = day.journal("ScaleUpFailed")
+        env.pod()
+    env.until(lambda: env.journal("ScaleUpFailed"))
+    (failure,) = env.journal("ScaleUpFailed")
     assert failure.about == "a"
     assert "StartupJobFailed" in failure.text
     assert "slot a-0" in failure.text
-    assert day.autoscaler.memory.is_backed_off("a", day.clock.monotonic())
-    assert day.autoscaler.memory.requests["a"].increase == 2
+    assert env.autoscaler.memory.is_backed_off("a", env.clock.monotonic())
+    assert env.autoscaler.memory.requests["a"].increase == 2
 
 
-def test_4_3_a_failed_boot_is_cleaned_up_once_and_not_listed_again(day):
-    day.group(slots=1)
-    day.broken.add("lab-0")
-    day.off_time = 600.0
-    day.pod()
-    day.until(lambda: day.calls("NodeGroupDeleteNodes"))
-    day.tick(loops=4)
-    assert [call.code for call in day.calls("NodeGroupDeleteNodes")] == ["OK"]
-    assert day.cloud.instances("lab") == []
-    assert day.journal("CreateErrorNotCleaned") == []
+def test_failed_startup_is_cleaned_up_once(env):
+    env.group(slots=1)
+    env.broken.add("lab-0")
+    env.off_time = 600.0
+    env.pod()
+    env.until(lambda: env.calls("NodeGroupDeleteNodes"))
+    env.tick(loops=4)
+    assert [call.code for call in env.calls("NodeGroupDeleteNodes")] == ["OK"]
+    assert env.cloud.instances("lab") == []
+    assert env.journal("CreateErrorNotCleaned") == []
 
 
-def test_4_3_an_acknowledgement_lost_by_a_restart_is_repeated(day):
-    day.group(slots=1)
-    day.broken.add("lab-0")
-    day.cloud.increase("lab", 1)
-    day.work()
-    day.clock.step(120)
-    day.work()
-    day.restart_autoscaler()
-    day.tick(loops=2)
-    assert day.cloud.instances("lab") == []
-
-
-# --- 4.4 the provision time passes --------------------------------------------------------------------------------
+def test_failed_startup_is_cleaned_up_after_autoscaler_restart(env):
+    env.group(slots=1)
+    env.broken.add("lab-0")
+    env.cloud.increase("lab", 1)
+    env.work()
+    env.clock.step(120)
+    env.work()
+    env.restart_autoscaler()
+    env.tick(loops=2)
+    assert env.cloud.instances("lab") == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-25")
-def test_4_4_a_machine_that_never_registers_is_given_back_and_the_pods_try_again(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(slots=2)
-    day.mute.update({"lab-0"})
-    day.pod()
-    day.until(lambda: day.wanted() == ["lab-0"])
-    (first,) = day.claims()
-    day.until(lambda: first.uid not in {claim.uid for claim in day.claims() if claim.wants_machine})
-    assert day.journal("SizeNotFixed") == []
-    assert day.journal("SizeFixed") == []
-    day.mute.clear()
-    day.until(day.running)
+def test_machine_that_never_registers_is_released_and_retried(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(slots=2)
+    env.mute.update({"lab-0"})
+    env.pod()
+    env.until(lambda: env.wanted() == ["lab-0"])
+    (first,) = env.claims()
+    env.until(lambda: first.uid not in {claim.uid for claim in env.claims() if claim.wants_machine})
+    assert env.journal("SizeNotFixed") == []
+    assert env.journal("SizeFixed") == []
+    env.mute.clear()
+    env.until(env.running)
 
 
 @pytest.mark.slow
-def test_4_4_the_negated_increase_of_three_takes_back_only_the_one_that_is_missing(day):
-    day.group(slots=3, maxSize=3)
-    day.mute.add("lab-2")
-    pods = [day.pod() for _ in range(3)]
-    day.until(lambda: day.journal("TookBack"))
-    assert [entry.text for entry in day.journal("TookBack")] == ["-3"]
-    assert [slot for slot in day.wanted() if slot != "lab-2"] == ["lab-0", "lab-1"]
-    assert len(day.running()) == len(pods) - 1
+def test_decrease_by_three_releases_only_the_unregistered_machine(env):
+    env.group(slots=3, maxSize=3)
+    env.mute.add("lab-2")
+    pods = [env.pod() for _ in range(3)]
+    env.until(lambda: env.journal("TookBack"))
+    assert [entry.text for entry in env.journal("TookBack")] == ["-3"]
+    assert [slot for slot in env.wanted() if slot != "lab-2"] == ["lab-0", "lab-1"]
+    assert len(env.running()) == len(pods) - 1
 
 
 @pytest.mark.slow
-def test_4_4_a_size_mismatch_never_lasts_because_every_claim_is_an_instance(day):
-    day.group(slots=3)
-    day.mute.add("lab-1")
+def test_unregistered_machine_causes_no_lasting_size_mismatch(env):
+    env.group(slots=3)
+    env.mute.add("lab-1")
     for _ in range(2):
-        day.pod()
-    day.tick(30, loops=80)
-    assert day.autoscaler.memory.mismatch_since == {}
-    assert day.journal("SizeNotFixed") == []
-
-
-# --- 4.6, 4.7 deletion --------------------------------------------------------------------------------------------
+        env.pod()
+    env.tick(30, loops=80)
+    assert env.autoscaler.memory.mismatch_since == {}
+    assert env.journal("SizeNotFixed") == []
 
 
 @pytest.mark.slow
-def test_4_6_a_deletion_that_outlasts_the_autoscalers_memory_is_asked_for_again_and_counts_once(day):
-    day.group(slots=2)
-    kept, gone = day.pod(), day.pod()
-    day.until(lambda: len(day.running()) == 2)
-    day.off_time = 3600.0
-    slot = day.cluster.pods_by_name[gone]["spec"]["nodeName"]
-    del day.cluster.pods_by_name[gone]
-    day.until(lambda: len([call for call in day.calls("NodeGroupDeleteNodes") if slot in call.subject]) >= 2)
-    assert {call.code for call in day.calls("NodeGroupDeleteNodes")} == {"OK"}
-    assert day.cloud.target_size("lab") == 1
-    assert day.running() == [kept]
+def test_repeated_deletion_of_slow_machine_counts_once(env):
+    env.group(slots=2)
+    kept, gone = env.pod(), env.pod()
+    env.until(lambda: len(env.running()) == 2)
+    env.off_time = 3600.0
+    slot = env.cluster.pods_by_name[gone]["spec"]["nodeName"]
+    del env.cluster.pods_by_name[gone]
+    env.until(lambda: len([call for call in env.calls("NodeGroupDeleteNodes") if slot in call.subject]) >= 2)
+    assert {call.code for call in env.calls("NodeGroupDeleteNodes")} == {"OK"}
+    assert env.cloud.target_size("lab") == 1
+    assert env.running() == [kept]
 
 
 @pytest.mark.slow
-def test_4_6_min_size_is_kept(day):
-    day.group(slots=2, minSize=1)
-    names_of_pods = [day.pod(), day.pod()]
-    day.until(lambda: len(day.running()) == 2)
+def test_scale_down_respects_min_size(env):
+    env.group(slots=2, minSize=1)
+    names_of_pods = [env.pod(), env.pod()]
+    env.until(lambda: len(env.running()) == 2)
     for name in names_of_pods:
-        del day.cluster.pods_by_name[name]
-    day.tick(60, loops=60)
-    assert len(day.wanted()) == 1
+        del env.cluster.pods_by_name[name]
+    env.tick(60, loops=60)
+    assert len(env.wanted()) == 1
 
 
 @pytest.mark.slow
-def test_4_7_the_group_of_a_node_stays_until_the_node_is_gone(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(slots=1)
-    name = day.pod()
-    day.until(day.running)
-    del day.cluster.pods_by_name[name]
-    day.until(lambda: day.journal("ScaleDownStarted"))
-    while day.ready_nodes():
-        node = next(n for n in day.cluster.nodes() if n["metadata"]["name"] == "lab-0")
-        day.cloud._group_by_node.clear()
-        assert day.cloud.group_of(node).id == "lab"
-        day.tick()
+def test_node_keeps_its_group_until_deleted(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(slots=1)
+    name = env.pod()
+    env.until(env.running)
+    del env.cluster.pods_by_name[name]
+    env.until(lambda: env.journal("ScaleDownStarted"))
+    while env.ready_nodes():
+        node = next(n for n in env.cluster.nodes() if n["metadata"]["name"] == "lab-0")
+        env.cloud._group_by_node.clear()
+        assert env.cloud.group_of(node).id == "lab"
+        env.tick()
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-92")
-def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
+def test_scale_down_completes_after_autoscaler_restart(running):
     day = running
     day.off_time = 300.0
     day.cluster.pods_by_name.clear()
@@ -273,24 +258,21 @@ def test_4_7_a_restart_in_the_middle_of_a_deletion_loses_nothing(running):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-92")
-def test_4_7_a_restart_in_the_middle_of_a_boot_loses_nothing(day):
-    day.group(slots=1)
-    day.pod()
-    day.boot_time = 300.0
-    day.tick(loops=5)
-    day.restart_autoscaler()
-    day.until(day.running)
-    assert day.wanted() == ["lab-0"]
-    assert len(day.claims()) == 1
+def test_scale_up_completes_after_autoscaler_restart(env):
+    env.group(slots=1)
+    env.pod()
+    env.boot_time = 300.0
+    env.tick(loops=5)
+    env.restart_autoscaler()
+    env.until(env.running)
+    assert env.wanted() == ["lab-0"]
+    assert len(env.claims()) == 1
 
 
-# --- 4.8 options --------------------------------------------------------------------------------------------------
-
-
-def test_4_8_without_options_of_its_own_a_group_goes_by_the_flags(day):
-    day.group(slots=1)
-    flags = day.options.times
-    options = day.cloud.group_options("lab")
+def test_group_without_options_uses_autoscaler_flags(env):
+    env.group(slots=1)
+    flags = env.options.times
+    options = env.cloud.group_options("lab")
     assert (options.provision_time, options.unneeded_time) == (
         flags.max_node_provision_time,
         flags.scale_down_unneeded_time,
@@ -299,53 +281,50 @@ def test_4_8_without_options_of_its_own_a_group_goes_by_the_flags(day):
 
 
 @pytest.mark.requirement("FAULT-91")
-def test_4_8_options_are_complete_for_every_generation(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(slots=1, scaleDownUnneededTime="3m", maxNodeProvisionTime="25m")
-    options = day.cloud.group_options("lab")
+def test_options_are_complete_for_every_autoscaler_version(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(slots=1, scaleDownUnneededTime="3m", maxNodeProvisionTime="25m")
+    options = env.cloud.group_options("lab")
     assert (options.unneeded_time, options.provision_time) == (180, 1500)
-    assert options.unready_time == day.options.times.scale_down_unready_time
-    assert options.utilization_threshold == day.options.utilization_threshold
+    assert options.unready_time == env.options.times.scale_down_unready_time
+    assert options.utilization_threshold == env.options.utilization_threshold
 
 
 @pytest.mark.slow
-def test_4_8_a_group_with_options_boots_and_shrinks(day, every_generation):
-    day.restart_autoscaler(generation=every_generation)
-    day.group(slots=1, scaleDownUnneededTime="1m")
-    name = day.pod()
-    day.until(day.running)
-    assert day.journal("UnregisteredRemoved") == []
-    del day.cluster.pods_by_name[name]
-    day.until(lambda: not day.ready_nodes())
+def test_group_with_options_scales_up_and_down(env, every_generation):
+    env.restart_autoscaler(generation=every_generation)
+    env.group(slots=1, scaleDownUnneededTime="1m")
+    name = env.pod()
+    env.until(env.running)
+    assert env.journal("UnregisteredRemoved") == []
+    del env.cluster.pods_by_name[name]
+    env.until(lambda: not env.ready_nodes())
 
 
-def test_4_8_zero_or_max_groups_grow_and_go_as_a_whole(day):
-    day.group(slots=3, zeroOrMaxNodeScaling=True)
-    day.pod()
-    day.until(lambda: len(day.wanted()) == 3)
-    day.broken.add("lab-1")
-    day.until(lambda: any(claim.phase == "failed" for claim in day.claims()))
-    day.until(lambda: not day.wanted(), loops=5)
-
-
-# --- 4.9, 4.10 nodes ----------------------------------------------------------------------------------------------
+def test_zero_or_max_group_scales_as_a_whole(env):
+    env.group(slots=3, zeroOrMaxNodeScaling=True)
+    env.pod()
+    env.until(lambda: len(env.wanted()) == 3)
+    env.broken.add("lab-1")
+    env.until(lambda: any(claim.phase == "failed" for claim in env.claims()))
+    env.until(lambda: not env.wanted(), loops=5)
 
 
 @pytest.mark.slow
-def test_4_9_machines_that_went_down_never_block_the_cluster(day):
-    day.group(slots=6)
+def test_powered_off_machines_do_not_block_autoscaling(env):
+    env.group(slots=6)
     for _ in range(6):
-        day.pod()
-    day.until(lambda: len(day.running()) == 6)
-    day.cluster.pods_by_name.clear()
-    day.until(lambda: not day.ready_nodes())
-    day.pod()
-    day.until(day.running)
-    assert not [entry for entry in day.journal("LoopEnded") if "not ready for autoscaling" in entry.text]
+        env.pod()
+    env.until(lambda: len(env.running()) == 6)
+    env.cluster.pods_by_name.clear()
+    env.until(lambda: not env.ready_nodes())
+    env.pod()
+    env.until(env.running)
+    assert not [entry for entry in env.journal("LoopEnded") if "not ready for autoscaling" in entry.text]
 
 
 @pytest.mark.slow
-def test_4_9_a_machine_switched_off_by_hand_is_given_back(running):
+def test_manually_powered_off_machine_is_released(running):
     day = running
     stamp = format_time(day.clock.now() - timedelta(hours=1))
     node = day.store.get(CoreNode, "lab-0")
@@ -356,7 +335,7 @@ def test_4_9_a_machine_switched_off_by_hand_is_given_back(running):
 
 
 @pytest.mark.slow
-def test_4_9_a_held_machine_is_not_counted_and_not_drained(running):
+def test_reclaimed_machine_is_not_counted_or_drained(running):
     day = running
     day.store.put(
         NodeReclaim.from_json(
@@ -372,7 +351,7 @@ def test_4_9_a_held_machine_is_not_counted_and_not_drained(running):
     assert day.ready_nodes() == ["lab-0"]
 
 
-def test_4_10_a_cordoned_machine_makes_pods_ask_for_another(running):
+def test_cordoned_node_triggers_scale_up(running):
     day = running
     node = day.store.get(CoreNode, "lab-0")
     day.store.change(node, {"spec": {"unschedulable": True}})
@@ -382,22 +361,22 @@ def test_4_10_a_cordoned_machine_makes_pods_ask_for_another(running):
 
 
 @pytest.mark.slow
-def test_a_machine_by_hand_is_protected_by_the_mark_on_its_node(day):
-    day.group(slots=1)
+def test_scale_down_disabled_annotation_protects_manual_claim(env):
+    env.group(slots=1)
     body = {
         "metadata": {"name": "by-hand", "namespace": "pool"},
         "spec": {"slotRef": {"name": "lab-0"}, "call": "Manual", "group": "lab"},
     }
-    day.store.put(NodeClaim.from_json(body))
-    day.until(day.ready_nodes)
-    node = day.store.get(CoreNode, "lab-0")
-    day.store.change(node, {"metadata": {"annotations": {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}}})
-    day.tick(60, loops=30)
-    assert day.wanted() == ["lab-0"]
+    env.store.put(NodeClaim.from_json(body))
+    env.until(env.ready_nodes)
+    node = env.store.get(CoreNode, "lab-0")
+    env.store.change(node, {"metadata": {"annotations": {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}}})
+    env.tick(60, loops=30)
+    assert env.wanted() == ["lab-0"]
 
 
 @pytest.mark.requirement("FAULT-96")
-def test_a_slot_moved_to_another_group_moves_with_its_claim(running):
+def test_claim_follows_slot_to_another_group(running):
     day = running
     day.group("other")
     slot = day.store.get(Node, "lab-0", "pool")
@@ -408,7 +387,7 @@ def test_a_slot_moved_to_another_group_moves_with_its_claim(running):
 
 
 @pytest.mark.slow
-def test_a_group_that_is_being_deleted_stays_until_its_machines_are_gone(running):
+def test_deleting_group_is_listed_until_its_machines_are_off(running):
     day = running
     group = day.store.get(Group, "lab", "pool")
     day.store.change(group, {"metadata": {"deletionTimestamp": format_time(day.clock.now())}})
@@ -420,7 +399,7 @@ def test_a_group_that_is_being_deleted_stays_until_its_machines_are_gone(running
     assert day.cloud.groups() == []
 
 
-def test_times_scale_by_one_factor(options):
+def test_scaled_options_divide_durations_but_not_call_timeout(options):
     fast = options.scaled(60)
     assert fast.times.max_node_provision_time == 15
     assert fast.call_timeout == options.call_timeout

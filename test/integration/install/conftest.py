@@ -7,14 +7,14 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory):
-    """An installation on a control plane that authorises; no manager runs yet."""
+    """Install the manifests on a control plane with RBAC, without starting the manager."""
     with InstalledCluster(tmp_path_factory.mktemp("installed")) as world:
         yield world
 
 
 @pytest.fixture
 def inspected(tmp_path):
-    """The same on the embedded control plane, which tells what it decided and can be made to fail."""
+    """Install the manifests on the embedded control plane, which records authorization and injects faults."""
     with InstalledCluster(tmp_path, inspected=True) as world:
         yield world
 
@@ -27,8 +27,8 @@ def pool(installed):
 
 
 @pytest.fixture(scope="module")
-def person(installed):
-    """Somebody who may write everything of ours in the pools' namespace but holds no further right."""
+def user_client(installed):
+    """Return a client for a user who can only write the project's resources in the pools namespace."""
     for name in ("operator", "admin"):
         installed.kubectl(
             "create", "rolebinding", name, f"--namespace={POOLS_NAMESPACE}", "--user=person",

@@ -1,7 +1,7 @@
-"""The agent's install on any control plane: what a pod on somebody's workstation can do, and what it cannot.
+"""Tests of the admission policy that restricts the reclaim agent.
 
-Roles cannot say "its own node" and "three annotations"; a policy of the API server does. To see the policy alone, the
-agent acts here with every right there is.
+RBAC cannot limit the agent to three annotations on its own Node, so a ValidatingAdmissionPolicy does. Most tests give
+the agent full permissions to test the policy alone.
 """
 
 import copy
@@ -42,25 +42,27 @@ def wire(control_plane):
 
 @pytest.fixture(scope="module")
 def agents(control_plane, admin, wire):
-    """The install and two nodes; tests begin when the API server applies the policy."""
+    """Install the agent manifests, create two Nodes and wait until the policy is enforced."""
     kubeconfig = str(control_plane.kubeconfig)
     kubectl("apply", "-k", str(ROOT / "config" / "agent"), kubeconfig=kubeconfig)
     for name in (OWN, OTHER):
         admin.create("/api/v1/nodes", node(name))
     change = {"metadata": {"labels": {"a": "b"}}}
-    eventually(lambda: acting(wire, "merge", OWN, change, dryRun="All")[0] == 403, 60, what="the policy is applied")
+    eventually(
+        lambda: modify_node(wire, "merge", OWN, change, dryRun="All")[0] == 403, 60, what="the policy is applied"
+    )
     yield
     for name in (OWN, OTHER):
         admin.delete(f"/api/v1/nodes/{name}")
-    # Not the namespace: nobody empties it here.
+    # Keep the namespace, because no namespace controller runs here to finalize it.
     for body in agent_objects(InstallNamespaces()):
         if body["kind"].startswith("ValidatingAdmissionPolicy"):
             kubectl("delete", body["kind"].lower(), body["metadata"]["name"], kubeconfig=kubeconfig)
 
 
-def headers(told=OWN):
-    """The agent with a token of a pod on a node, or of none, and with all rights."""
-    extra = {"Impersonate-Extra-authentication.kubernetes.io%2Fnode-name": told} if told else {}
+def headers(node_name=OWN):
+    """Return headers that impersonate the agent with full permissions, bound to a node or to none."""
+    extra = {"Impersonate-Extra-authentication.kubernetes.io%2Fnode-name": node_name} if node_name else {}
     return {"Impersonate-User": USER, "Impersonate-Group": "system:masters", **extra}
 
 
@@ -80,8 +82,8 @@ def operations(change, path=""):
             yield {"op": "add", "path": place, "value": value}
 
 
-def acting(wire, form, name, change, acting_as=None, subresource="", **query):
-    """Change a node in one of the ways there are; status and answer."""
+def modify_node(wire, form, name, change, acting_as=None, subresource="", **query):
+    """Modify a Node with the given patch type or an update. Return the status code and body."""
     user = headers() if acting_as is None else acting_as
     path = f"/api/v1/nodes/{name}{subresource}"
     if form == "apply":
@@ -99,15 +101,15 @@ def acting(wire, form, name, change, acting_as=None, subresource="", **query):
     return wire.send("PATCH", path + asked, json.dumps(body), PATCHES[form], **user)
 
 
-def refused_by_policy(answer):
+def is_denied_by_policy(answer):
     status, body = answer
     return (status, f"ValidatingAdmissionPolicy '{AGENT_POLICY_NAME}'" in body.get("message", "")) == (403, True)
 
 
 @pytest.mark.requirement("RECLAIM-15")
 @pytest.mark.parametrize("form", FORMS)
-def test_an_agent_asks_for_its_own_machine(agents, admin, wire, form):
-    status, answer = acting(wire, form, OWN, REQUEST)
+def test_agent_can_request_reclaim_of_own_node(agents, admin, wire, form):
+    status, answer = modify_node(wire, form, OWN, REQUEST)
     assert status == 200, answer
     kept = {key: value for key, value in answer["metadata"]["annotations"].items() if key not in AGENT_ANNOTATIONS}
     assert kept == {"kept": "yes"}
@@ -116,8 +118,8 @@ def test_an_agent_asks_for_its_own_machine(agents, admin, wire, form):
 
 @pytest.mark.requirement("RECLAIM-15", "FIELD-180", "FIELD-187")
 @pytest.mark.parametrize("form", FORMS)
-def test_an_agent_asks_for_no_other_machine(agents, admin, wire, form):
-    assert refused_by_policy(acting(wire, form, OTHER, REQUEST))
+def test_agent_cannot_request_reclaim_of_other_node(agents, admin, wire, form):
+    assert is_denied_by_policy(modify_node(wire, form, OTHER, REQUEST))
     assert admin.get(f"/api/v1/nodes/{OTHER}")["metadata"]["annotations"] == {"kept": "yes"}
 
 
@@ -136,60 +138,62 @@ def test_an_agent_asks_for_no_other_machine(agents, admin, wire, form):
     ],
     ids=lambda change: "-".join(next(iter(part)) for part in change.values()),
 )
-def test_an_agent_changes_nothing_else_of_its_node_even_beside_a_request(agents, wire, form, change):
-    assert refused_by_policy(acting(wire, form, OWN, merged(REQUEST, change)))
+def test_agent_cannot_change_other_fields_along_with_request(agents, wire, form, change):
+    assert is_denied_by_policy(modify_node(wire, form, OWN, merged(REQUEST, change)))
 
 
-def test_an_agent_takes_no_annotation_away_but_its_own(agents, wire):
-    assert refused_by_policy(acting(wire, "merge", OWN, {"metadata": {"annotations": None}}))
-    assert refused_by_policy(acting(wire, "merge", OWN, {"metadata": {"annotations": {"kept": None}}}))
-    assert acting(wire, "merge", OWN, {"metadata": {"annotations": {AGENT_ANNOTATIONS[0]: None}}})[0] == 200
+def test_agent_can_remove_only_its_own_annotations(agents, wire):
+    assert is_denied_by_policy(modify_node(wire, "merge", OWN, {"metadata": {"annotations": None}}))
+    assert is_denied_by_policy(modify_node(wire, "merge", OWN, {"metadata": {"annotations": {"kept": None}}}))
+    assert modify_node(wire, "merge", OWN, {"metadata": {"annotations": {AGENT_ANNOTATIONS[0]: None}}})[0] == 200
 
 
-def test_an_agent_reports_no_status_and_makes_and_deletes_no_node(agents, wire):
+def test_agent_cannot_update_status_or_create_or_delete_nodes(agents, wire):
     condition = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
-    assert refused_by_policy(acting(wire, "strategic", OWN, condition, subresource="/status"))
-    assert refused_by_policy(wire.send("DELETE", f"/api/v1/nodes/{OWN}", **headers()))
-    assert refused_by_policy(wire.send("POST", "/api/v1/nodes", json.dumps(node("agent-new")), **headers()))
-    assert refused_by_policy(acting(wire, "apply", "agent-new", REQUEST, headers("agent-new")))
+    assert is_denied_by_policy(modify_node(wire, "strategic", OWN, condition, subresource="/status"))
+    assert is_denied_by_policy(wire.send("DELETE", f"/api/v1/nodes/{OWN}", **headers()))
+    assert is_denied_by_policy(wire.send("POST", "/api/v1/nodes", json.dumps(node("agent-new")), **headers()))
+    assert is_denied_by_policy(modify_node(wire, "apply", "agent-new", REQUEST, headers("agent-new")))
 
 
-def test_a_token_that_names_no_node_changes_none(agents, wire):
-    assert refused_by_policy(acting(wire, "merge", OWN, REQUEST, headers(None)))
+def test_token_without_node_name_is_denied(agents, wire):
+    assert is_denied_by_policy(modify_node(wire, "merge", OWN, REQUEST, headers(None)))
 
 
 @pytest.mark.parametrize("name", ["person", f"{USER}-2"])
-def test_nobody_else_is_concerned(agents, admin, wire, name):
+def test_policy_ignores_other_users(agents, admin, wire, name):
     other = {**headers(), "Impersonate-User": name}
     change = {"metadata": {"labels": {"seen-by": "others"}}}
-    assert acting(wire, "merge", OTHER, change, other)[0] == 200
+    assert modify_node(wire, "merge", OTHER, change, other)[0] == 200
     admin.patch(f"/api/v1/nodes/{OTHER}", {"metadata": {"labels": {"seen-by": None}}})
 
 
-def test_the_token_of_an_agents_pod_is_one_for_its_node(agents, admin, wire):
-    """Under its own roles: what the API server makes of a pod's token is what the policy goes by."""
+def test_pod_bound_token_is_limited_to_the_pods_node(agents, admin, wire):
+    """Use a real pod token and the agent's own roles to check that the policy sees the node name."""
     pods = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/pods"
     spec = {"serviceAccountName": AGENT, "nodeName": OWN, "containers": [{"name": "c", "image": "local"}]}
     admin.create(pods, {"metadata": {"name": "agent"}, "spec": spec})
     bound = {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "agent"}}
     tokens = [admin.create(f"{ACCOUNT}/token", {"spec": spec})["status"]["token"] for spec in (bound, {})]
-    of_pod, of_nobody = ({"Authorization": f"Bearer {token}"} for token in tokens)
+    pod_auth, unbound_auth = ({"Authorization": f"Bearer {token}"} for token in tokens)
     try:
-        eventually(lambda: acting(wire, "merge", OWN, REQUEST, of_pod)[0] == 200, 60, what="its roles are applied")
-        assert refused_by_policy(acting(wire, "merge", OTHER, REQUEST, of_pod))
-        assert refused_by_policy(acting(wire, "merge", OWN, REQUEST, of_nobody))
+        eventually(
+            lambda: modify_node(wire, "merge", OWN, REQUEST, pod_auth)[0] == 200, 60, what="its roles are applied"
+        )
+        assert is_denied_by_policy(modify_node(wire, "merge", OTHER, REQUEST, pod_auth))
+        assert is_denied_by_policy(modify_node(wire, "merge", OWN, REQUEST, unbound_auth))
         where = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/configmaps?fieldSelector=metadata.name=x"
-        assert wire.send("GET", where, **of_pod)[0] == 200
+        assert wire.send("GET", where, **pod_auth)[0] == 200
         event = {
             "metadata": {"name": "agent-event", "namespace": "default"},
             "involvedObject": {"apiVersion": "v1", "kind": "Node", "name": OWN},
         }
-        assert wire.send("POST", "/api/v1/namespaces/default/events", json.dumps(event), **of_pod)[0] == 201
+        assert wire.send("POST", "/api/v1/namespaces/default/events", json.dumps(event), **pod_auth)[0] == 201
     finally:
         admin.delete(f"{pods}/agent", {"gracePeriodSeconds": 0})
 
 
-def test_the_variant_for_older_kernels_is_what_the_command_prints():
+def test_older_kernels_overlay_matches_generated_manifests():
     printed = kubectl("kustomize", str(ROOT / "config" / "agent-older-kernels")).stdout
     wanted = agent_objects(InstallNamespaces(), older_kernels=True)
     key = lambda body: (body["kind"], body["metadata"].get("namespace", ""), body["metadata"]["name"])  # noqa: E731

@@ -1,4 +1,4 @@
-"""docs/first-machine.md, typed into a shell block by block."""
+"""Runs the shell blocks of docs/first-machine.md in order."""
 
 import re
 import shutil
@@ -11,8 +11,8 @@ PAGE = "first-machine.md"
 pytestmark = [pytest.mark.timeout(500), pytest.mark.slow]
 
 
-def test_whoever_follows_the_page_sees_their_machine_stay_on_go_off_and_come_back(installed, tmp_path):
-    def typed(block):
+def test_tutorial_keeps_machine_on_then_powers_it_off_and_on(installed, tmp_path):
+    def run_block(block):
         return installed.shell(block.replace("15m", "2m"), tmp_path, program="bash", HOME=str(tmp_path))
 
     build, install, declare, ask, off, on = code_blocks(PAGE, "sh")
@@ -21,11 +21,11 @@ def test_whoever_follows_the_page_sees_their_machine_stay_on_go_off_and_come_bac
     bmc = installed.machine_without_slot("rack-1")
     installed.pool().until("it serves", lambda: installed.pool().is_node_ready("rack-1"))
     with installed.manager():
-        assert f"image: {image}\n" in typed(install.replace("apply", "apply --dry-run=server -o yaml"))
-        typed(re.sub(r"https://10.0.0.21\n +certificateSha256: \w+", bmc, declare))
-        assert [typed(ask)] == code_blocks(PAGE, "text")
+        assert f"image: {image}\n" in run_block(install.replace("apply", "apply --dry-run=server -o yaml"))
+        run_block(re.sub(r"https://10.0.0.21\n +certificateSha256: \w+", bmc, declare))
+        assert [run_block(ask)] == code_blocks(PAGE, "text")
         assert (installed.power("rack-1"), installed.commands("rack-1")) == ("up", [])
-        typed(off)
+        run_block(off)
         assert installed.power("rack-1") == "off"
-        typed(on)
+        run_block(on)
         assert (installed.power("rack-1"), installed.commands("rack-1")) == ("up", ["off", "on"])

@@ -1,4 +1,4 @@
-"""The way from v1alpha1 that docs/install.md describes, on a control plane of its own: it takes definitions away."""
+"""Test of the v1alpha1 migration in docs/install.md. It deletes CRDs, so it has its own control plane."""
 
 import pytest
 import yaml
@@ -25,14 +25,14 @@ def old_definition(kind, plural):
     }
 
 
-def served(api, version, plural):
+def wait_until_served(api, version, plural):
     where = f"{OURS}/{version}/namespaces/default/{plural}"
     eventually(lambda: api.request("GET", where).status == 200, 30, what=f"{where} is served")
     return where
 
 
 @pytest.mark.requirement("CLAIM-229")
-def test_an_exported_pool_is_taken_by_the_new_definitions(tmp_path):
+def test_migrated_pool_is_accepted_by_new_crds(tmp_path):
     with running_control_plane() as plane:
         api = plane.api()
         for kind, plural in (("Group", "groups"), ("Node", "nodes")):
@@ -45,7 +45,7 @@ def test_an_exported_pool_is_taken_by_the_new_definitions(tmp_path):
         exported = []
         for plural, body in old.items():
             kind = {"apiVersion": OLD_VERSION, "kind": plural[:-1].capitalize()}
-            exported.append(api.create(served(api, "v1alpha1", plural), kind | body))
+            exported.append(api.create(wait_until_served(api, "v1alpha1", plural), kind | body))
         (tmp_path / "old.yaml").write_text(yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": exported}))
 
         for plural in old:
@@ -57,7 +57,7 @@ def test_an_exported_pool_is_taken_by_the_new_definitions(tmp_path):
         assert [body["kind"] for body in new] == ["Group", "Node"]
         for body in new:
             plural = f"{body['kind'].lower()}s"
-            api.create(served(api, "v2alpha1", plural), body, fieldValidation="Strict")
+            api.create(wait_until_served(api, "v2alpha1", plural), body, fieldValidation="Strict")
 
         flags = CliRunner().invoke(app, ["startup-taints", f"--kubeconfig={plane.kubeconfig}"])
         assert flags.stdout == "--startup-taint=node.cilium.io/agent-not-ready\n", flags.output

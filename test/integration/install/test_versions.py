@@ -1,4 +1,4 @@
-"""Program and definitions of different versions, and the way out, with kubectl."""
+"""Tests of version skew between the manager and the CRDs, and of rollback, uninstall and restore."""
 
 import shutil
 import subprocess
@@ -35,15 +35,15 @@ def world(tmp_path):
         yield found
 
 
-def number(world, said):
-    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SCHEMA: said}}})
+def set_schema_version(world, version):
+    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SCHEMA: version}}})
     world.client.patch(CustomResourceDefinition, Group.resource.group_resource, None, patch)
 
 
-def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
+def test_manager_does_not_lead_with_outdated_crds(world):
     guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), interval=0.01)
     for said in (None, "new", str(SCHEMA_REVISION - 1)):
-        number(world, said)
+        set_schema_version(world, said)
         with pytest.raises(
             CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA_REVISION}.* manifests crds"
         ):
@@ -67,13 +67,13 @@ def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
     assert (done.returncode, "does not lead" in done.stderr) == (1, True), done.stderr
     assert not world.client.list(Lease, OPERATOR_NAMESPACE).items
 
-    number(world, str(SCHEMA_REVISION + 1))
+    set_schema_version(world, str(SCHEMA_REVISION + 1))
     held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
     world.client.create_json(Lease, {"metadata": {"name": LEADER_LEASE}, "spec": held}, OPERATOR_NAMESPACE)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as standby:
         try:
             assert any("starting" in line for line in standby.stdout)
-            number(world, str(SCHEMA_REVISION - 1))
+            set_schema_version(world, str(SCHEMA_REVISION - 1))
             world.client.delete(Lease, LEADER_LEASE, OPERATOR_NAMESPACE)
             said, _ = standby.communicate(timeout=120)
         finally:
@@ -82,14 +82,14 @@ def test_no_manager_leads_under_an_older_definition_whenever_that_comes(world):
     assert world.pool().slot("rack-1").status.phase is None
 
 
-def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(world, tmp_path, capsys):
+def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path, capsys):
     pool = world.pool()
     power = pool.slot("rack-1").spec.power
     older = shutil.copytree(ROOT / "config", tmp_path / "older" / "config")
     (older / "crd/all.yaml").write_text(yaml.dump_all(previous_release_crds(), Dumper=yaml.CSafeDumper))
     (older / "crd/kustomization.yaml").write_text("resources: [all.yaml]")
-    (way_back,) = (text for text in code_blocks("upgrade.md", "sh") if "crd$" in text)
-    world.shell(way_back, older.parent)
+    (rollback,) = (text for text in code_blocks("upgrade.md", "sh") if "crd$" in text)
+    world.shell(rollback, older.parent)
     SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
     held = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
     assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, held).spec.power == power is not None
@@ -101,11 +101,11 @@ def test_the_way_back_keeps_newer_fields_and_the_way_out_is_that_of_the_page(wor
     world.client.patch(Group, group.name, POOLS_NAMESPACE, held)
     with pytest.raises(CommandError, match="still needed"):
         uninstall_check(kubeconfig=world.kubeconfig)
-    told = capsys.readouterr().out
-    assert all(f"{POOLS_NAMESPACE}/{name}\n" in told for name in (group.name, "rack-1", "rack-2"))
+    output = capsys.readouterr().out
+    assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in (group.name, "rack-1", "rack-2"))
     page = " ".join((DOCS / "install.md").read_text().split())
-    assert [line for line in told.splitlines() if line.startswith("  ") and line.strip() not in page] == []
-    world.shell(told.partition("stay on:")[2].partition("Then keep")[0])
+    assert [line for line in output.splitlines() if line.startswith("  ") and line.strip() not in page] == []
+    world.shell(output.partition("stay on:")[2].partition("Then keep")[0])
     uninstall_check(kubeconfig=world.kubeconfig)
 
 
@@ -117,7 +117,7 @@ def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_j
     for name, labels in (("ours", {names.LABEL_NODE: "rack-1"}), ("theirs", {})):
         body = {"metadata": {"name": name, "labels": labels}, "spec": {"suspend": True, "template": {"spec": pod}}}
         client.create_json(Job, body, POOLS_NAMESPACE)
-    # As the pod of a Job while no controller manager runs: nobody takes its finalizer off.
+    # Like a Job's pod while kube-controller-manager is down: its finalizer is never removed.
     kept = {"name": "kept", "labels": {names.LABEL_NODE: "rack-1"}, "finalizers": ["example.com/job-tracking"]}
     context = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": True}
     pod["containers"][0]["securityContext"] = {**context, "seccompProfile": {"type": "RuntimeDefault"}}

@@ -1,4 +1,4 @@
-"""An install whose manager was not there when people wrote: nobody was stopped, and the rules hold all the same."""
+"""Test that controllers enforce the webhook's rules on objects created while the webhook was down."""
 
 import pytest
 from installed.claims import create_claim
@@ -9,24 +9,24 @@ pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.ma
 
 
 @pytest.mark.requirement("CLAIM-24", "CLAIM-69", "STATE-145", "FAULT-110", "FAULT-122", "FIELD-134")
-def test_with_the_webhook_down_writes_pass_and_the_controllers_hold_the_same_rules(installed, pool, person):
+def test_controllers_enforce_rules_when_webhook_was_down(installed, pool, user_client):
     slot = installed.machine(pool, "blind", boot_seconds=60)
-    create_claim(person, "one", slot)
-    create_claim(person, "two", slot)
+    create_claim(user_client, "one", slot)
+    create_claim(user_client, "two", slot)
     pool.create_slot("sly", "sly", startup={"image": "local", "serviceAccount": MANAGER})
-    sly = create_claim(person, "sly", "sly")
+    sly = create_claim(user_client, "sly", "sly")
     with installed.manager():
-        # Within one second of creation the names' uids decide which of the two is the newer one.
+        # Claims created in the same second are ordered by UID, so either one may win.
         pool.until(
             "one of the two owns the slot",
             lambda: outcomes(pool, slot) == [("booting", None), ("failed", "Superseded")],
         )
-        pool.until("the slot says why", lambda: said(pool.slot("sly")))
+        pool.until("the slot says why", lambda: pod_not_allowed_conditions(pool.slot("sly")))
         pool.until("its claim ended", lambda: pool.phase(sly) == "failed")
         assert not [job for job in pool.jobs() if job.name.startswith("sly")]
 
 
-def said(slot):
+def pod_not_allowed_conditions(slot):
     return [entry for entry in slot.status.conditions if entry.reason == "PodNotAllowed" and entry.status == "True"]
 
 

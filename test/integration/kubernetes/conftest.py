@@ -1,4 +1,4 @@
-"""What Kubernetes promises: these tests hold on the embedded control plane and on a real kube-apiserver alike."""
+"""Fixtures for tests of Kubernetes behaviour, which pass on both the embedded and a real API server."""
 
 import pytest
 from sandbox_helpers.raw_http import RawHttpClient
@@ -17,7 +17,7 @@ def api(admin):
 
 @pytest.fixture(scope="session")
 def install(api):
-    """Creates a definition and waits until its objects can be asked for."""
+    """Return a function that creates a CRD and waits until it is served."""
 
     def create(body):
         made = api.create(CRDS, body)
@@ -37,7 +37,7 @@ def install(api):
 
 @pytest.fixture(scope="session")
 def define(install):
-    """The same, for a kind that is told in a few words: see `widgets.definition`."""
+    """Like `install`, but build the CRD from the arguments of `widgets.definition`."""
     return lambda *arguments, **options: install(crd_body(*arguments, **options))
 
 
@@ -63,13 +63,13 @@ def make_widget():
 
 @pytest.fixture(scope="session")
 def wire(control_plane):
-    """Raw requests as the administrator."""
+    """Return a raw HTTP client with administrator credentials."""
     return RawHttpClient(control_plane.kubeconfig)
 
 
 @pytest.fixture
-def settles():
-    """Waits until an action passes that the server refuses at first, and returns its result."""
+def retry_until_accepted():
+    """Return a function that retries an action until the server accepts it and returns the result."""
 
     def wait(action, what):
         found = []

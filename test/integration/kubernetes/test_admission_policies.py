@@ -1,4 +1,4 @@
-"""Policies that the API server applies itself."""
+"""Tests of ValidatingAdmissionPolicy."""
 
 import pytest
 
@@ -31,10 +31,10 @@ def binding(name, **spec):
 
 
 @pytest.fixture
-def enforced(api, namespace, config_maps):
-    """Puts a policy into force for the test's namespace; returns when the server applies it.
+def enforce_policy(api, namespace, config_maps):
+    """Return a function that installs a policy in the test namespace and waits until it is enforced.
 
-    That it does is seen by a validation of its own, which refuses one name.
+    An extra validation that denies the name "probe" shows when the policy is active.
     """
     here = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
 
@@ -66,8 +66,8 @@ def colour(name, value):
     return {"metadata": {"name": name}, "data": {"colour": value}}
 
 
-def test_what_a_policy_refuses_is_not_stored_and_the_client_is_told_why(api, namespace, enforced, config_maps):
-    enforced()
+def test_denied_object_is_not_stored_and_error_has_message(api, namespace, enforce_policy, config_maps):
+    enforce_policy()
     with pytest.raises(ApiStatusError) as caught:
         api.create(config_maps, colour("a", "red"))
     text = f"ValidatingAdmissionPolicy '{namespace}' with binding '{namespace}' denied request: no red"
@@ -88,8 +88,8 @@ def test_what_a_policy_refuses_is_not_stored_and_the_client_is_told_why(api, nam
     api.delete(f"{config_maps}/a")
 
 
-def test_a_policy_says_with_which_reason_and_words_it_refuses(api, enforced, config_maps):
-    said = {
+def test_policy_sets_reason_and_message_expression(api, enforce_policy, config_maps):
+    validation = {
         "expression": "variables.colour in variables.allowed",
         "messageExpression": "request.operation + ': ' + variables.colour + ' is none of ' + variables.allowed[0]",
         "reason": "Forbidden",
@@ -98,20 +98,20 @@ def test_a_policy_says_with_which_reason_and_words_it_refuses(api, enforced, con
         {"name": "colour", "expression": "object.data.colour"},
         {"name": "allowed", "expression": "['blue', variables.colour == 'green' ? 'green' : 'blue']"},
     ]
-    enforced(variables=variables, validations=[said])
+    enforce_policy(variables=variables, validations=[validation])
     api.create(config_maps, colour("a", "green"))
     with pytest.raises(ApiStatusError, match="CREATE: red is none of blue") as caught:
         api.create(config_maps, colour("b", "red"))
     assert (caught.value.code, caught.value.reason) == (403, "Forbidden")
 
 
-def test_only_requests_that_meet_every_condition_are_judged(api, enforced, config_maps):
+def test_policy_applies_only_when_all_match_conditions_hold(api, enforce_policy, config_maps):
     conditions = [
         {"name": "never-for-others", "expression": "object.metadata.name.startsWith('p')"},
         {"name": "fails-for-others", "expression": "object.metadata.name == 'probe' || object.data.strict == 'yes'"},
     ]
-    enforced(matchConditions=conditions)
-    # The second condition runs into an error here, but the first one is false.
+    enforce_policy(matchConditions=conditions)
+    # The second condition fails to evaluate here, but the first is false, so the policy is skipped.
     api.create(config_maps, colour("a", "red"))
     with pytest.raises(ApiStatusError, match="no such key") as caught:
         api.create(config_maps, colour("p", "red"))
@@ -119,12 +119,10 @@ def test_only_requests_that_meet_every_condition_are_judged(api, enforced, confi
 
 
 @pytest.mark.parametrize(("failure_policy", "refused"), [("Fail", True), ("Ignore", False)])
-def test_an_expression_that_fails_refuses_unless_the_policy_ignores_it(
-    api, enforced, config_maps, failure_policy, refused
-):
+def test_expression_error_follows_failure_policy(api, enforce_policy, config_maps, failure_policy, refused):
     variables = [{"name": "size", "expression": "object.data.size"}]
     validations = [{"expression": "object.metadata.name == 'small' || variables.size != '9'"}]
-    enforced(failurePolicy=failure_policy, variables=variables, validations=validations)
+    enforce_policy(failurePolicy=failure_policy, variables=variables, validations=validations)
     api.create(config_maps, colour("small", "blue"))
     if refused:
         with pytest.raises(ApiStatusError, match="resulted in error"):
@@ -143,13 +141,13 @@ def parameters(action="Deny", **ref):
     return {"paramRef": {"parameterNotFoundAction": action, **ref}}
 
 
-def test_a_policy_goes_by_the_object_that_its_binding_names(api, namespace, enforced, config_maps):
+def test_policy_uses_params_named_by_binding(api, namespace, enforce_policy, config_maps):
     api.create(config_maps, colour("wanted", "blue"))
-    enforced(parameters(name="wanted", namespace=namespace), **PARAMETERS, validations=[SAME_COLOUR])
+    enforce_policy(parameters(name="wanted", namespace=namespace), **PARAMETERS, validations=[SAME_COLOUR])
     with pytest.raises(ApiStatusError, match="another colour"):
         api.create(config_maps, colour("a", "red"))
     api.create(config_maps, colour("a", "blue"))
-    # Its own parameters are judged as well: by themselves as they were.
+    # The policy also applies to its own parameter object.
     api.delete(f"{config_maps}/wanted")
 
     def missed():
@@ -160,14 +158,14 @@ def test_a_policy_goes_by_the_object_that_its_binding_names(api, namespace, enfo
     eventually(missed, 60, what="the object is missed")
 
 
-def test_without_an_object_to_go_by_a_policy_may_let_everything_pass(api, namespace, enforced, config_maps):
-    # Of another kind than in the test before: once no binding asks for a kind that it has built in, a real server looks
-    # at objects of this kind no more until it is started anew (kubernetes#130887).
+def test_missing_params_allow_request_when_action_is_allow(api, namespace, enforce_policy, config_maps):
+    # Use a different paramKind from the previous test. Once no binding uses a built-in kind, a real server stops
+    # watching that kind until it restarts (kubernetes#130887).
     accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
     api.create(accounts, {"metadata": {"name": "one", "labels": {"colour": "blue"}}})
     chosen = parameters("Allow", selector={"matchLabels": {"colour": "blue"}})
     same = {**SAME_COLOUR, "expression": "object.data.colour == params.metadata.labels.colour"}
-    enforced(chosen, paramKind={"apiVersion": "v1", "kind": "ServiceAccount"}, validations=[same])
+    enforce_policy(chosen, paramKind={"apiVersion": "v1", "kind": "ServiceAccount"}, validations=[same])
     with pytest.raises(ApiStatusError, match="another colour"):
         api.create(config_maps, colour("a", "red"))
     api.delete(f"{accounts}/one")
@@ -182,16 +180,17 @@ def test_without_an_object_to_go_by_a_policy_may_let_everything_pass(api, namesp
     eventually(allowed, 60, what="there is nothing to go by")
 
 
-def test_a_binding_may_leave_the_parameters_out(api, enforced, config_maps):
-    enforced(paramKind={"apiVersion": "v1", "kind": "Secret"}, validations=[SAME_COLOUR])  # A third kind: see above.
+def test_binding_can_omit_param_ref(api, enforce_policy, config_maps):
+    # A third paramKind, because of kubernetes#130887.
+    enforce_policy(paramKind={"apiVersion": "v1", "kind": "Secret"}, validations=[SAME_COLOUR])
     api.create(config_maps, colour("a", "red"))
 
 
-def test_a_policy_refuses_a_connection_to_a_pod(api, wire, namespace, enforced):
+def test_policy_can_deny_pod_connections(api, wire, namespace, enforce_policy):
     connecting = rule(resources=["pods/exec", "pods/portforward"], operations=["CONNECT"])
     constraints = {"resourceRules": [rule(), connecting]}
     refusal = {"expression": "request.operation != 'CONNECT'", "message": "no shell", "reason": "Forbidden"}
-    enforced(matchConstraints=constraints, validations=[refusal])
+    enforce_policy(matchConstraints=constraints, validations=[refusal])
     pods = f"/api/v1/namespaces/{namespace}/pods"
     api.create(pods, {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
     for path in ("exec?command=sh", "portforward?ports=80"):
@@ -201,7 +200,7 @@ def test_a_policy_refuses_a_connection_to_a_pod(api, wire, namespace, enforced):
     assert wire.send("POST", f"{pods}/p/attach")[0] != 403
 
 
-def test_the_old_object_is_seen_in_updates_and_deletes(api, enforced, config_maps):
+def test_old_object_is_available_on_update_and_delete(api, enforce_policy, config_maps):
     constraints = {"resourceRules": [rule(operations=["*"])]}
     validations = [
         {
@@ -213,7 +212,7 @@ def test_the_old_object_is_seen_in_updates_and_deletes(api, enforced, config_map
             "message": "no other colour",
         },
     ]
-    enforced(matchConstraints=constraints, validations=validations)
+    enforce_policy(matchConstraints=constraints, validations=validations)
     api.create(config_maps, colour("a", "gold"))
     with pytest.raises(ApiStatusError, match="no other colour"):
         api.patch(f"{config_maps}/a", {"data": {"colour": "tin"}})
@@ -223,19 +222,19 @@ def test_the_old_object_is_seen_in_updates_and_deletes(api, enforced, config_map
     assert api.get(f"{config_maps}/a")["data"] == {"colour": "gold", "size": "1"}
 
 
-def test_named_objects_and_excluded_ones(api, enforced, config_maps):
+def test_policy_matches_resource_names_and_exclusions(api, enforce_policy, config_maps):
     rules = {
         "resourceRules": [rule(resourceNames=["probe", "a", "b"])],
         "excludeResourceRules": [rule(resourceNames=["b"])],
     }
-    enforced(matchConstraints=rules)
+    enforce_policy(matchConstraints=rules)
     with pytest.raises(ApiStatusError, match="no red"):
         api.create(config_maps, colour("a", "red"))
     api.create(config_maps, colour("b", "red"))
     api.create(config_maps, colour("c", "red"))
 
 
-def test_a_policy_may_warn_instead(api, namespace, config_maps):
+def test_warn_action_returns_warning_header(api, namespace, config_maps):
     api.create(POLICIES, policy(namespace))
     api.create(BINDINGS, binding(namespace, validationActions=["Warn"]))
 
@@ -253,7 +252,7 @@ def test_a_policy_may_warn_instead(api, namespace, config_maps):
         api.delete(f"{POLICIES}/{namespace}")
 
 
-def test_defaults_and_generations_of_a_policy(api, namespace):
+def test_policy_gets_defaults_and_generation(api, namespace):
     made = api.create(POLICIES, policy(namespace))
     matching = made["spec"]["matchConstraints"]
     assert (made["spec"]["failurePolicy"], matching["matchPolicy"], made["metadata"]["generation"]) == (
@@ -315,7 +314,7 @@ def fields(error):
         ),
     ],
 )
-def test_a_policy_that_makes_no_sense_is_refused(api, namespace, spec, expected):
+def test_invalid_policy_is_rejected(api, namespace, spec, expected):
     with pytest.raises(ApiStatusError) as caught:
         api.create(POLICIES, policy(namespace, **spec))
     assert (caught.value.code, fields(caught.value)) == (422, expected)
@@ -338,13 +337,13 @@ def test_a_policy_that_makes_no_sense_is_refused(api, namespace, spec, expected)
         ({"paramRef": {"name": "a"}}, [("spec.paramRef.parameterNotFoundAction", "FieldValueRequired")]),
     ],
 )
-def test_a_binding_that_makes_no_sense_is_refused(api, namespace, spec, expected):
+def test_invalid_binding_is_rejected(api, namespace, spec, expected):
     with pytest.raises(ApiStatusError) as caught:
         api.create(BINDINGS, binding(namespace, **spec))
     assert (caught.value.code, fields(caught.value)) == (422, expected)
 
 
-def test_tables_of_policies_and_bindings(api, wire, namespace):
+def test_policies_and_bindings_have_table_columns(api, wire, namespace):
     api.create(POLICIES, policy(namespace))
     api.create(BINDINGS, binding(namespace))
     form = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}

@@ -1,4 +1,4 @@
-"""Requests that cannot be served: always a Status that a client can act on, never a traceback, never a hang."""
+"""Tests that invalid requests get a usable Status instead of a traceback or a hang."""
 
 import json
 import logging
@@ -9,7 +9,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-# Nine levels of ten references each: a few hundred bytes that stand for a thousand million texts.
+# Nine levels of ten aliases each: a few hundred bytes that expand to a billion strings.
 BILLION_LAUGHS = "\n".join(
     ["a0: &a0 [x]", *(f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]" for n in range(1, 10))]
 ).encode()
@@ -22,15 +22,15 @@ fuzz = settings(
 
 
 @pytest.fixture
-def quiet(caplog):
-    """Fails a test during which the server met an error of its own."""
+def no_server_errors(caplog):
+    """Fail the test if the server logs an unexpected error."""
     with caplog.at_level(logging.ERROR):
         yield
     assert [record.getMessage() for record in caplog.records if "unexpected error" in record.getMessage()] == []
 
 
-def sound(answer):
-    """Whether an answer is one that a client understands."""
+def is_well_formed(answer):
+    """Return whether the response is a success or a well-formed error."""
     status, body = answer
     if isinstance(body, dict) and body.get("kind") == "Status" and body["status"] == "Failure":
         return body["code"] == status and "unexpected error" not in body["message"]
@@ -61,34 +61,34 @@ def sound(answer):
         (b'{"a":' * 11_000 + b"1" + b"}" * 11_000, "application/json", 400, "BadRequest"),
     ],
 )
-def test_a_body_that_cannot_be_read_is_refused(wire, quiet, body, content_type, status, reason):
+def test_unparsable_body_is_rejected(wire, no_server_errors, body, content_type, status, reason):
     found, answer = wire.send("POST", CONFIG_MAPS, body, content_type)
     assert (found, answer["reason"]) == (status, reason), answer
 
 
 @pytest.mark.parametrize("name", ["A", "a_b", "-a", "a" * 254, "..", "a/b", "ä", "a b", ""])
-def test_a_hostile_name_is_refused(wire, quiet, name):
+def test_invalid_name_is_rejected(wire, no_server_errors, name):
     status, answer = wire.send("POST", CONFIG_MAPS, json.dumps({"metadata": {"name": name}}))
     assert (status, answer["reason"]) == (422, "Invalid")
 
 
 @pytest.mark.parametrize("path", ["%00", "%ff%fe", "..%2f..%2fetc", "%2e%2e", "a%2Fb", "x" * 5000])
-def test_a_hostile_path_finds_nothing(wire, quiet, path):
+def test_malicious_path_returns_400_or_404(wire, no_server_errors, path):
     assert wire.send("GET", f"{CONFIG_MAPS}/{path}")[0] in {400, 404}
 
 
-def test_a_body_over_three_mebibytes_is_too_large(wire, quiet):
+def test_body_over_three_mebibytes_is_rejected(wire, no_server_errors):
     head, tail = b'{"metadata": {"name": "large"}, "data": {"a": "', b'"}}'
     body = head + b"x" * (3 * 1024 * 1024 + 1 - len(head) - len(tail)) + tail
     status, answer = wire.send("POST", CONFIG_MAPS, body)
     assert (status, answer["reason"]) == (413, "RequestEntityTooLarge")
 
 
-def test_a_body_of_ten_megabytes_is_turned_away_and_disturbs_nobody(wire, api, quiet):
+def test_ten_megabyte_body_is_rejected_and_server_keeps_working(wire, api, no_server_errors):
     try:
         outcome = wire.send("POST", CONFIG_MAPS, b'{"data": {"a": "' + b"x" * 10_000_000 + b'"}}')[0]
     except OSError:
-        # A server may close the connection while the client still sends: the answer is lost then.
+        # The server may close the connection while the client is still sending, which loses the response.
         outcome = 413
     assert outcome == 413
     assert api.list("/api/v1/namespaces")["items"]
@@ -113,7 +113,7 @@ def test_a_body_of_ten_megabytes_is_turned_away_and_disturbs_nobody(wire, api, q
         ("%ff=%ff&=&&a", 200),
     ],
 )
-def test_a_parameter_that_makes_no_sense_is_refused(wire, quiet, query, status):
+def test_invalid_query_parameter_returns_expected_status(wire, no_server_errors, query, status):
     assert wire.send("GET", f"{CONFIG_MAPS}?{query}")[0] == status
 
 
@@ -232,11 +232,11 @@ paths = st.sampled_from(
 @pytest.mark.slow
 @fuzz
 @given(paths, bodies)
-def test_any_object_is_stored_or_refused_with_a_status(wire, quiet, target, body):
+def test_fuzzed_object_gets_well_formed_response(wire, no_server_errors, target, body):
     path, api_version, kind = target
     framed = {"apiVersion": api_version, "kind": kind, **body}
     data = json.dumps(framed)
-    assert sound(wire.send("POST", f"{path}?dryRun=All", data))
+    assert is_well_formed(wire.send("POST", f"{path}?dryRun=All", data))
 
 
 @pytest.mark.slow
@@ -253,22 +253,22 @@ def test_any_object_is_stored_or_refused_with_a_status(wire, quiet, target, body
         ]
     ),
 )
-def test_any_patch_is_applied_or_refused_with_a_status(wire, quiet, target, patch, kind):
+def test_fuzzed_patch_gets_well_formed_response(wire, no_server_errors, target, patch, kind):
     path, api_version, name = target
     if kind.endswith("yaml") and isinstance(patch, dict):
         patch = {"apiVersion": api_version, "kind": name, **patch}
     where = f"{path}/fuzzed?dryRun=All&fieldManager=fuzz"
-    assert sound(wire.send("PATCH", where, json.dumps(patch), kind))
+    assert is_well_formed(wire.send("PATCH", where, json.dumps(patch), kind))
 
 
 @pytest.mark.slow
 @fuzz
 @given(bodies.map(lambda body: body.get("metadata")) | json_values, st.sampled_from(["merge-patch", "json-patch"]))
-def test_any_patch_of_a_present_object_is_applied_or_refused_with_a_status(wire, quiet, value, kind):
+def test_fuzzed_patch_of_existing_object_gets_well_formed_response(wire, no_server_errors, value, kind):
     wire.send("POST", CONFIG_MAPS, json.dumps({"metadata": {"name": "fuzzed"}, "data": {"a": "1"}}))
     patch = {"metadata": value} if kind == "merge-patch" else [{"op": "add", "path": "/metadata", "value": value}]
     where = f"{CONFIG_MAPS}/fuzzed?dryRun=All"
-    assert sound(wire.send("PATCH", where, json.dumps(patch), f"application/{kind}+json"))
+    assert is_well_formed(wire.send("PATCH", where, json.dumps(patch), f"application/{kind}+json"))
 
 
 @pytest.mark.slow
@@ -279,11 +279,11 @@ def test_any_patch_of_a_present_object_is_applied_or_refused_with_a_status(wire,
         st.text(max_size=12),
     )
 )
-def test_any_parameters_are_served_or_refused_with_a_status(wire, quiet, query):
-    assert sound(wire.send("GET", f"{CONFIG_MAPS}?{urllib.parse.urlencode(query)}"))
+def test_fuzzed_query_gets_well_formed_response(wire, no_server_errors, query):
+    assert is_well_formed(wire.send("GET", f"{CONFIG_MAPS}?{urllib.parse.urlencode(query)}"))
 
 
-def test_a_client_that_hangs_up_in_the_middle_of_a_request_disturbs_nobody(wire, api, quiet):
+def test_server_survives_client_disconnect_during_request(wire, api, no_server_errors):
     for text in (
         wire.head("POST", "/api/v1/namespaces", "Content-Type: application/json", "Content-Length: 100") + b"{",
         wire.head("GET", "/api/v1/nodes?watch=true"),

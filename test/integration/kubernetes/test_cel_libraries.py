@@ -1,11 +1,11 @@
-"""Kubernetes' own functions in rules, each with a value that keeps the rule and one that breaks it."""
+"""Tests of the Kubernetes CEL libraries in CRD validation rules."""
 
 import pytest
 
 from kube_sandbox.apimachinery.status import ApiStatusError
 
-# rule, a value that keeps it, a value that breaks it
-OLD = [
+# Columns: rule, valid value, invalid value.
+BASE_RULES = [
     ("self.find('[0-9]+') == '12'", "a12b3", "ab"),
     ("self.findAll('[0-9]+').size() == 2", "a12b3", "a1"),
     ("self.findAll('[0-9]', 1) == ['1']", "12", "21"),
@@ -29,22 +29,22 @@ OLD = [
     ("url(self).getEscapedPath() == '/x%20y'", "http://a/x%20y", "http://a/x"),
     ("url(self).getQuery()['k'] == ['1', '2']", "http://a/?k=1&k=2", "http://a/?k=1"),
 ]
-OF_ADDRESSES = [
+ADDRESS_RULES = [
     ("isIP(self)", "::1", "1.2.3"),
     ("ip(self).family() == 6", "::1", "1.2.3.4"),
     ("isCIDR(self)", "10.0.0.0/8", "10.0.0.0"),
     ("cidr('10.0.0.0/8').containsIP(self)", "10.1.2.3", "11.0.0.1"),
     ("cidr(self).prefixLength() == 8", "10.0.0.0/8", "10.0.0.0/9"),
 ]
-# Older servers reckon that comparing two quantities costs without bound.
-OF_EQUALITY = [("quantity(self) == quantity('1Gi')", "1024Mi", "1G")]
-SINCE = {30: OLD, 31: OF_ADDRESSES, 32: OF_EQUALITY}
+# Older servers estimate an unbounded cost for comparing two quantities.
+EQUALITY_RULES = [("quantity(self) == quantity('1Gi')", "1024Mi", "1G")]
+SINCE = {30: BASE_RULES, 31: ADDRESS_RULES, 32: EQUALITY_RULES}
 RULES = [(minor, *case) for minor, cases in SINCE.items() for case in cases]
 
 
 @pytest.fixture(scope="session")
-def ruled(define, control_plane):
-    """A kind with the rules that this server takes: it refuses the whole kind for one that it does not."""
+def crd_with_rules(define, control_plane):
+    """Create a CRD with only the rules that this server supports. One unsupported rule would invalidate it."""
     properties = {
         f"f{number}": {"type": "string", "maxLength": 30, "x-kubernetes-validations": [{"rule": rule}]}
         for number, (minor, rule, _, _) in enumerate(RULES)
@@ -60,7 +60,7 @@ def ruled(define, control_plane):
         for number, (minor, rule, _, _) in enumerate(RULES)
     ],
 )
-def test_a_rule_tells_a_value_that_keeps_it_from_one_that_breaks_it(api, namespace, ruled, number):
+def test_rule_accepts_valid_and_rejects_invalid_value(api, namespace, crd_with_rules, number):
     _, rule, good, bad = RULES[number]
     path = f"/apis/test.example.dev/v1/namespaces/{namespace}/ruleds"
     frame = {"apiVersion": "test.example.dev/v1", "kind": "Ruled"}

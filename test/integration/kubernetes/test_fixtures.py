@@ -1,4 +1,4 @@
-"""The fixtures that others use, on a control plane that was started for the tests."""
+"""Tests of the sandbox's public pytest fixtures."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ from kube_sandbox.testing.quick import QUICK_CLUSTER
 CONTAINER = {"name": "main", "image": "example.dev/none"}
 
 
-def test_a_namespace_goes_with_whatever_holds_it(control_plane):
+def test_namespace_cleanup_removes_objects_with_finalizers(control_plane):
     with control_plane.namespace() as name:
         maps = f"/api/v1/namespaces/{name}/configmaps"
         control_plane.client.create(maps, {"metadata": {"name": "held", "finalizers": ["example.dev/nobody"]}})
@@ -23,10 +23,10 @@ def test_a_namespace_goes_with_whatever_holds_it(control_plane):
     assert control_plane.client.request("GET", f"{maps}/held").status == 404
 
 
-def test_a_cluster_runs_deployments_and_jobs_and_leaves_no_node(control_plane, namespace):
+def test_cluster_runs_deployments_and_jobs_and_removes_its_nodes(control_plane, namespace):
     client = control_plane.client
     labels = {"app": "web"}
-    here = {"made-for": namespace}  # other tests may have left nodes that nobody runs
+    here = {"made-for": namespace}  # Other tests may have left Nodes without a kubelet.
     template = {"metadata": {"labels": labels}, "spec": {"containers": [CONTAINER], "nodeSelector": here}}
     spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
     deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
@@ -50,7 +50,7 @@ def test_a_cluster_runs_deployments_and_jobs_and_leaves_no_node(control_plane, n
     assert client.request("GET", f"/api/v1/nodes/{node.name}").status == 404
 
 
-def test_a_wait_says_what_did_not_happen(control_plane):
+def test_eventually_reports_what_timed_out(control_plane):
     with pytest.raises(AssertionError, match=r"within 0 s: the moon is made of cheese"):
         control_plane.eventually(
             lambda: control_plane.client.get("/api/v1/nodes/moon"), "the moon is made of cheese", 0
@@ -59,6 +59,6 @@ def test_a_wait_says_what_did_not_happen(control_plane):
         control_plane.eventually(lambda: control_plane.api("nobody").get("/api/v1/nodes"), "nobody may look")
 
 
-def test_definitions_come_from_folders(control_plane, tmp_path):
+def test_install_crds_rejects_folder_without_crds(control_plane, tmp_path):
     with pytest.raises(ValueError, match=f"no CustomResourceDefinition in {tmp_path}"):
         control_plane.install_crds(tmp_path)

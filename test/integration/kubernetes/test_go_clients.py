@@ -1,4 +1,4 @@
-"""What Go programs rely on: protobuf bodies, scales with a selector, kubectl's own traces of server-side apply."""
+"""Tests of features that Go clients need: protobuf, scale selectors and the last-applied annotation."""
 
 import json
 
@@ -10,7 +10,7 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 @pytest.fixture
-def deletes(wire):
+def protobuf_delete(wire):
     def delete(path, *fields, api_version=b"v1"):
         body = envelope(api_version, b"DeleteOptions", b"".join(fields))
         status, answer = wire.send("DELETE", path, body, PROTOBUF)
@@ -19,20 +19,20 @@ def deletes(wire):
     return delete
 
 
-def test_a_deletion_follows_its_options_in_protobuf(api, config_maps, deletes):
+def test_delete_honors_protobuf_options(api, config_maps, protobuf_delete):
     made = api.create(config_maps, {"metadata": {"name": "a", "finalizers": ["example.dev/hold"]}})
     path = f"{config_maps}/a"
-    assert deletes(path, bytes_field(2, bytes_field(1, b"another uid"))) == (409, "Conflict")
-    assert deletes(path, bytes_field(5, b"All")) == (200, None)
+    assert protobuf_delete(path, bytes_field(2, bytes_field(1, b"another uid"))) == (409, "Conflict")
+    assert protobuf_delete(path, bytes_field(5, b"All")) == (200, None)
     assert "deletionTimestamp" not in api.get(path)["metadata"]
-    assert deletes(path, bytes_field(4, b"Sideways")) == (422, "Invalid")
+    assert protobuf_delete(path, bytes_field(4, b"Sideways")) == (422, "Invalid")
     uid = made["metadata"]["uid"].encode()
     options = (varint_field(1, 0), bytes_field(2, bytes_field(1, uid)), bytes_field(4, b"Foreground"))
-    assert deletes(path, *options, api_version=b"apps/v1") == (200, None)
+    assert protobuf_delete(path, *options, api_version=b"apps/v1") == (200, None)
     assert api.get(path)["metadata"]["finalizers"] == ["example.dev/hold", "foregroundDeletion"]
 
 
-def test_a_scale_says_which_pods_it_is_about(api, namespace):
+def test_scale_subresource_reports_selector(api, namespace):
     deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
     terms = [{"key": "tier", "operator": "In", "values": ["b", "a"]}, {"key": "old", "operator": "DoesNotExist"}]
     labels = {"app": "x", "tier": "a"}
@@ -42,7 +42,7 @@ def test_a_scale_says_which_pods_it_is_about(api, namespace):
     assert api.get(f"{deployments}/d/scale")["status"]["selector"] == "app=x,!old,tier in (a,b)"
 
 
-def test_kubectl_finds_what_it_applied_on_the_server_where_client_side_apply_looks(wire, api, config_maps):
+def test_kubectl_server_side_apply_updates_last_applied_annotation(wire, api, config_maps):
     api.create(config_maps, {"metadata": {"name": "a", "annotations": {LAST_APPLIED: "{}"}}, "data": {"a": "1"}})
     config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"a": "<2>"}}
 
@@ -57,5 +57,5 @@ def test_kubectl_finds_what_it_applied_on_the_server_where_client_side_apply_loo
     text, _ = applied("kubectl")
     assert "\\u003c2\\u003e" in text
     assert json.loads(text) == config
-    # Whoever applies what is there already has changed nothing at any time.
+    # An apply that changes nothing gets no timestamp in managedFields.
     assert applied("latecomer") == (text, False)

@@ -1,4 +1,4 @@
-"""kubectl, the newest that the development environment has."""
+"""Tests with the kubectl binary from the development environment."""
 
 import json
 import os
@@ -110,7 +110,7 @@ def test_imperative_commands_and_node_maintenance(kubectl):
 
 
 @pytest.mark.slow
-def test_whatever_create_makes_is_sent_as_protobuf_and_read(kubectl):
+def test_create_subcommands_work_over_protobuf(kubectl):
     kubectl("create", "namespace", "typed")
 
     def made(*command):
@@ -128,20 +128,20 @@ def test_whatever_create_makes_is_sent_as_protobuf_and_read(kubectl):
 
 
 @pytest.mark.slow
-def test_a_drain_may_delete_instead_of_evicting(kubectl):
+def test_drain_can_delete_instead_of_evict(kubectl):
     kubectl("create", "namespace", "drained")
     kubectl("create", "-f", "-", stdin={"apiVersion": "v1", "kind": "Node", "metadata": {"name": "to-drain"}})
     container = {"name": "c", "image": "x"}
     spec = {"nodeName": "to-drain", "containers": [container]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "drained"}, "spec": spec}
     kubectl("create", "-f", "-", stdin=pod)
-    # This is a deletion with options in protobuf.
-    told = kubectl("drain", "to-drain", "--disable-eviction", "--force", "--grace-period=0", "--timeout=20s")
-    assert "drained" in told
+    # kubectl sends the delete options as protobuf here.
+    output = kubectl("drain", "to-drain", "--disable-eviction", "--force", "--grace-period=0", "--timeout=20s")
+    assert "drained" in output
     assert "No resources found" in kubectl("-n", "drained", "get", "pods")
 
 
-def test_who_am_i_and_what_may_i_do(kubectl):
+def test_whoami_can_i_and_api_resources_work(kubectl):
     assert "system:admin" in kubectl("auth", "whoami")
     assert kubectl("auth", "can-i", "delete", "nodes").startswith("yes")
     assert "pods" in kubectl("api-resources")

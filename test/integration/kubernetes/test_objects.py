@@ -1,4 +1,4 @@
-"""What writes and reads mean."""
+"""Tests of the API server's create, read, update, patch and delete semantics."""
 
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
@@ -12,14 +12,14 @@ HOLD = "example.dev/hold"
 
 
 @contextlib.contextmanager
-def refused(code, reason, text=""):
+def raises_status(code, reason, text=""):
     with pytest.raises(ApiStatusError) as caught:
         yield caught
     assert (caught.value.code, caught.value.reason) == (code, reason), caught.value.status
     assert text in caught.value.status["message"]
 
 
-def test_a_new_object_gets_its_system_fields_and_defaults(api, widgets, widget):
+def test_created_object_gets_system_fields_and_defaults(api, widgets, widget):
     created = api.create(widgets, widget(spec={}, labels={"a": "b"}))
     metadata = created["metadata"]
     assert (metadata["generation"], metadata["labels"], created["spec"]) == (1, {"a": "b"}, {"size": 1})
@@ -29,18 +29,18 @@ def test_a_new_object_gets_its_system_fields_and_defaults(api, widgets, widget):
     assert "." not in metadata["creationTimestamp"]
 
 
-def test_a_stale_write_is_a_conflict_and_changes_nothing(api, widgets, widget):
+def test_stale_write_conflicts_and_changes_nothing(api, widgets, widget):
     old = api.create(widgets, widget())
     api.patch(f"{widgets}/w", {"spec": {"size": 4}})
-    with refused(409, "Conflict", "the object has been modified"):
+    with raises_status(409, "Conflict", "the object has been modified"):
         api.update(f"{widgets}/w", {**old, "spec": {"size": 9}})
-    with refused(409, "Conflict"):
+    with raises_status(409, "Conflict"):
         stale = {"metadata": {"resourceVersion": old["metadata"]["resourceVersion"]}, "spec": {"size": 9}}
         api.patch(f"{widgets}/w", stale)
     assert api.get(f"{widgets}/w")["spec"]["size"] == 4
 
 
-def test_status_and_spec_are_written_through_their_own_paths(api, widgets, widget):
+def test_status_and_spec_are_updated_separately(api, widgets, widget):
     api.create(widgets, {**widget(), "status": {"phase": "Ready"}})
     assert "status" not in api.get(f"{widgets}/w")
     changed = api.patch(f"{widgets}/w/status", {"status": {"phase": "Ready"}, "spec": {"size": 9}})
@@ -49,7 +49,7 @@ def test_status_and_spec_are_written_through_their_own_paths(api, widgets, widge
     assert (changed["status"], changed["spec"]["size"], changed["metadata"]["generation"]) == ({"phase": "Ready"}, 4, 2)
 
 
-def test_a_write_that_changes_nothing_makes_no_new_version(api, widgets, widget):
+def test_noop_write_keeps_resource_version(api, widgets, widget):
     created = api.create(widgets, widget())
     assert api.patch(f"{widgets}/w", {"spec": {"size": 3}}) == created
     assert api.update(f"{widgets}/w", created) == created
@@ -59,22 +59,22 @@ def test_a_write_that_changes_nothing_makes_no_new_version(api, widgets, widget)
     assert [event["type"] for event in events] == ["ADDED"]
 
 
-def test_a_held_object_stays_until_its_finalizers_are_gone(api, widgets, widget):
+def test_deleted_object_remains_until_finalizers_are_removed(api, widgets, widget):
     api.create(widgets, widget(finalizers=[HOLD]))
     deleted = api.delete(f"{widgets}/w")
     assert (deleted["metadata"]["generation"], deleted["metadata"]["deletionGracePeriodSeconds"]) == (2, 0)
-    with refused(422, "Invalid", "no new finalizers can be added"):
+    with raises_status(422, "Invalid", "no new finalizers can be added"):
         api.patch(f"{widgets}/w", {"metadata": {"finalizers": [HOLD, "example.dev/new"]}})
-    with refused(409, "AlreadyExists", "object is being deleted"):
+    with raises_status(409, "AlreadyExists", "object is being deleted"):
         api.create(widgets, widget())
     api.patch(f"{widgets}/w", {"metadata": {"finalizers": None}})
-    with refused(404, "NotFound", 'widgets.test.example.dev "w" not found'):
+    with raises_status(404, "NotFound", 'widgets.test.example.dev "w" not found'):
         api.get(f"{widgets}/w")
 
 
-def test_a_deletion_with_another_uid_deletes_nothing(api, widgets, widget):
+def test_delete_with_wrong_uid_precondition_conflicts(api, widgets, widget):
     api.create(widgets, widget())
-    with refused(409, "Conflict", "the UID in the precondition"):
+    with raises_status(409, "Conflict", "the UID in the precondition"):
         api.delete(f"{widgets}/w", {"preconditions": {"uid": "another"}})
     api.get(f"{widgets}/w")
 
@@ -89,8 +89,8 @@ def test_a_deletion_with_another_uid_deletes_nothing(api, widgets, widget):
         ({"low": 2, "high": 1}, "spec", "FieldValueInvalid"),
     ],
 )
-def test_a_broken_schema_or_rule_is_a_cause_with_its_field(api, widgets, widget, spec, field, reason):
-    with refused(422, "Invalid") as caught:
+def test_validation_error_reports_field_and_reason(api, widgets, widget, spec, field, reason):
+    with raises_status(422, "Invalid") as caught:
         api.create(widgets, widget(spec=spec))
     causes = [(cause["reason"], cause["field"]) for cause in caught.value.status["details"]["causes"]]
     assert causes[0] == (reason, field)
@@ -100,26 +100,26 @@ def test_a_broken_schema_or_rule_is_a_cause_with_its_field(api, widgets, widget,
     "said",
     [
         "fixed is immutable",
-        # Older servers give the type in the place of the value.
+        # Older servers print the type instead of the value.
         pytest.param('spec.fixed: Invalid value: "b": fixed is immutable', marks=pytest.mark.kubernetes_since("1.36")),
     ],
 )
-def test_a_transition_rule_holds_on_updates_only(api, widgets, widget, said):
+def test_transition_rule_applies_only_to_updates(api, widgets, widget, said):
     api.create(widgets, widget(spec={"fixed": "a"}))
-    with refused(422, "Invalid", said):
+    with raises_status(422, "Invalid", said):
         api.patch(f"{widgets}/w", {"spec": {"fixed": "b"}})
 
 
-def test_unknown_fields_are_dropped_or_refused_as_asked(api, widgets, widget):
+def test_unknown_fields_are_pruned_unless_validation_is_strict(api, widgets, widget):
     odd = widget(spec={"odd": 1, "free": {"any": [1]}})
-    with refused(400, "BadRequest", 'strict decoding error: unknown field "spec.odd"'):
+    with raises_status(400, "BadRequest", 'strict decoding error: unknown field "spec.odd"'):
         api.create(widgets, odd, fieldValidation="Strict")
     assert api.create(widgets, odd)["spec"] == {"size": 1, "free": {"any": [1]}}
-    with refused(400, "BadRequest", 'unknown field "odd"'):
+    with raises_status(400, "BadRequest", 'unknown field "odd"'):
         api.create("/api/v1/namespaces", {"metadata": {"name": "x"}, "odd": 1}, fieldValidation="Strict")
 
 
-def test_server_side_apply_shares_takes_and_gives_back_fields(api, widgets, widget):
+def test_server_side_apply_tracks_field_ownership(api, widgets, widget):
     def apply(manager, spec, **query):
         return api.patch(
             f"{widgets}/w", widget(spec=spec), "application/apply-patch+yaml", fieldManager=manager, **query
@@ -128,12 +128,12 @@ def test_server_side_apply_shares_takes_and_gives_back_fields(api, widgets, widg
     apply("one", {"size": 3, "parts": [{"name": "a", "value": "1"}]})
     both = apply("two", {"parts": [{"name": "b", "value": "2"}]})
     assert [part["name"] for part in both["spec"]["parts"]] == ["a", "b"]
-    with refused(409, "Conflict", 'conflict with "one": .spec.size'):
+    with raises_status(409, "Conflict", 'conflict with "one": .spec.size'):
         apply("two", {"size": 4})
     assert apply("two", {"size": 4}, force=True)["spec"] == {"size": 4, "parts": [{"name": "a", "value": "1"}]}
 
 
-def test_pages_show_one_snapshot_whatever_happens_in_between(api, widgets, widget):
+def test_paginated_list_is_a_consistent_snapshot(api, widgets, widget):
     for name in "bdf":
         api.create(widgets, widget(name))
     first = api.list(widgets, limit=1)
@@ -145,7 +145,7 @@ def test_pages_show_one_snapshot_whatever_happens_in_between(api, widgets, widge
 
 
 @pytest.mark.slow
-def test_a_selector_watch_shows_entering_and_leaving_objects(api, widgets, widget):
+def test_selector_watch_reports_objects_entering_and_leaving(api, widgets, widget):
     start = api.list(widgets)["metadata"]["resourceVersion"]
     api.create(widgets, widget(labels={"zone": "b"}))
     for zone in "aca":
@@ -157,7 +157,7 @@ def test_a_selector_watch_shows_entering_and_leaving_objects(api, widgets, widge
     assert seen == [("ADDED", "a"), ("DELETED", "a"), ("ADDED", "a"), ("DELETED", "a")]
 
 
-def test_events_of_either_api_are_one_object(api, namespace):
+def test_core_event_is_visible_in_events_api(api, namespace):
     about = {"kind": "Pod", "name": "p", "namespace": namespace}
     api.create(
         f"/api/v1/namespaces/{namespace}/events",
@@ -167,7 +167,7 @@ def test_events_of_either_api_are_one_object(api, namespace):
     assert (found["note"], found["regarding"]["name"], found["deprecatedCount"]) == ("text", "p", 2)
 
 
-def test_a_pod_on_a_node_leaves_gracefully_and_a_budget_can_refuse_its_eviction(api, namespace):
+def test_eviction_is_graceful_and_respects_pdb(api, namespace):
     pods = f"/api/v1/namespaces/{namespace}/pods"
     spec = {"nodeName": "n1", "containers": [{"name": "main", "image": "example.dev/none"}]}
     api.create(pods, {"metadata": {"name": "p", "labels": {"app": "x"}}, "spec": spec})
@@ -179,7 +179,7 @@ def test_a_pod_on_a_node_leaves_gracefully_and_a_budget_can_refuse_its_eviction(
     api.patch(f"{budgets}/b/status", {"status": status})
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}}
     api.patch(f"{pods}/p/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
-    with refused(429, "TooManyRequests", "would violate the pod's disruption budget"):
+    with raises_status(429, "TooManyRequests", "would violate the pod's disruption budget"):
         api.create(f"{pods}/p/eviction", eviction)
     api.patch(f"{budgets}/b/status", {"status": {"disruptionsAllowed": 1}})
     api.create(f"{pods}/p/eviction", eviction)
@@ -198,25 +198,25 @@ def job(api, jobs):
     return api.create(jobs, {"metadata": {"name": "j"}, "spec": {"template": template}})
 
 
-def test_a_job_gets_its_selector_and_keeps_its_completions(api, jobs, job):
+def test_job_gets_selector_and_completions_are_immutable(api, jobs, job):
     uid = job["metadata"]["uid"]
     assert job["spec"]["selector"] == {"matchLabels": {"batch.kubernetes.io/controller-uid": uid}}
-    with refused(422, "Invalid", "spec.completions"):
+    with raises_status(422, "Invalid", "spec.completions"):
         api.patch(f"{jobs}/j", {"spec": {"completions": 2}})
 
 
 @pytest.mark.kubernetes_since("1.32")
-def test_the_end_of_a_job_is_announced_and_final(api, jobs, job):
-    with refused(422, "Invalid", "without the SuccessCriteriaMet=true condition"):
+def test_job_completion_requires_success_criteria_and_is_final(api, jobs, job):
+    with raises_status(422, "Invalid", "without the SuccessCriteriaMet=true condition"):
         api.patch(f"{jobs}/j/status", {"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
     conditions = [{"type": kind, "status": "True"} for kind in ("SuccessCriteriaMet", "Complete")]
     times = {"startTime": "2026-01-01T00:00:00Z", "completionTime": "2026-01-01T00:01:00Z"}
     api.patch(f"{jobs}/j/status", {"status": {**times, "succeeded": 1, "conditions": conditions}})
-    with refused(422, "Invalid", "cannot disable the terminal Complete=True condition"):
+    with raises_status(422, "Invalid", "cannot disable the terminal Complete=True condition"):
         api.patch(f"{jobs}/j/status", {"status": {"conditions": []}})
 
 
-def test_parallel_writers_of_one_version_have_one_winner(api, widgets, widget):
+def test_only_one_concurrent_update_succeeds(api, widgets, widget):
     seen = api.create(widgets, widget(spec={"size": 0}))
 
     def write(size):
@@ -231,18 +231,18 @@ def test_parallel_writers_of_one_version_have_one_winner(api, widgets, widget):
     assert outcomes == [200] + [409] * 7
 
 
-def test_a_terminating_namespace_takes_no_new_content(api, namespace):
+def test_terminating_namespace_rejects_new_objects(api, namespace):
     api.delete(f"/api/v1/namespaces/{namespace}")
-    with refused(403, "Forbidden", "because it is being terminated"):
+    with raises_status(403, "Forbidden", "because it is being terminated"):
         api.create(f"/api/v1/namespaces/{namespace}/configmaps", {"metadata": {"name": "late"}})
     space = api.get(f"/api/v1/namespaces/{namespace}")
     assert space["status"]["phase"] == "Terminating"
     api.update(f"/api/v1/namespaces/{namespace}/finalize", {**space, "spec": {"finalizers": []}})
-    with refused(404, "NotFound"):
+    with raises_status(404, "NotFound"):
         api.get(f"/api/v1/namespaces/{namespace}")
 
 
-def test_a_definition_takes_its_objects_with_it_and_waits_for_held_ones(api, define, namespace):
+def test_crd_deletion_removes_objects_and_waits_for_finalizers(api, define, namespace):
     made = define("dooms", "Doom", {"type": "object"}, group="doom.example.dev")
     crd = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{made['metadata']['name']}"
     dooms = f"/apis/doom.example.dev/v1/namespaces/{namespace}/dooms"
@@ -262,42 +262,42 @@ def test_a_definition_takes_its_objects_with_it_and_waits_for_held_ones(api, def
     eventually(unknown, 60, what="its path is unknown")
 
 
-def test_an_empty_body_of_a_deletion_hides_the_dry_run_of_its_query(api, config_maps):
+def test_empty_delete_body_overrides_dry_run_query(api, config_maps):
     api.create(config_maps, {"metadata": {"name": "kept"}})
     api.request("DELETE", f"{config_maps}/kept?dryRun=All")
     api.get(f"{config_maps}/kept")
     api.request("DELETE", f"{config_maps}/kept?dryRun=All", body={})
-    with refused(404, "NotFound"):
+    with raises_status(404, "NotFound"):
         api.get(f"{config_maps}/kept")
 
 
-def test_quantities_are_stored_in_their_shortest_form(api, namespace):
+def test_quantities_are_stored_in_canonical_form(api, namespace):
     written = {"cpu": "1000m", "memory": "1024Mi", "example.dev/a": "0.5", "example.dev/b": "2147483648"}
     container = {"name": "c", "image": "i", "resources": {"limits": written}}
     body = {"metadata": {"name": "p"}, "spec": {"containers": [container]}}
     limits = {"cpu": "1", "memory": "1Gi"}
-    with refused(422, "Invalid", "must be an integer"):
+    with raises_status(422, "Invalid", "must be an integer"):
         api.create(f"/api/v1/namespaces/{namespace}/pods", body)
     container["resources"]["limits"] = {key: written[key] for key in limits}
     pod = api.create(f"/api/v1/namespaces/{namespace}/pods", body)
     assert pod["spec"]["containers"][0]["resources"] == {"limits": limits, "requests": limits}
 
 
-def test_a_manifest_can_replace_the_pod_that_it_made(api, namespace):
+def test_pod_can_be_replaced_with_its_original_manifest(api, namespace):
     pods = f"/api/v1/namespaces/{namespace}/pods"
     spec = {"containers": [{"name": "c", "image": "one"}]}
     api.create(pods, {"metadata": {"name": "p"}, "spec": spec})
     spec["containers"][0]["image"] = "two"
     replaced = api.update(f"{pods}/p", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec})
     assert (replaced["spec"]["containers"][0]["image"], replaced["spec"]["priority"]) == ("two", 0)
-    with refused(422, "Invalid", "may not add or remove containers"):
+    with raises_status(422, "Invalid", "may not add or remove containers"):
         more = {"containers": [*spec["containers"], {"name": "d", "image": "i"}]}
         api.patch(f"{pods}/p", {"spec": more})
 
 
-def test_an_object_without_its_name_is_no_update_of_it(api, config_maps):
+def test_update_without_name_is_rejected(api, config_maps):
     api.create(config_maps, {"metadata": {"name": "c"}})
-    with refused(400, "BadRequest", "name must be provided"):
+    with raises_status(400, "BadRequest", "name must be provided"):
         api.update(f"{config_maps}/c", {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}})
 
 
@@ -311,13 +311,13 @@ def test_an_object_without_its_name_is_no_update_of_it(api, config_maps):
         ("json-patch", [{"op": "add", "path": "/data", "value": "x"}], 422, "Invalid"),
     ],
 )
-def test_a_patch_that_makes_no_object_of_the_kind_is_refused(api, config_maps, kind, patch, code, reason):
+def test_patch_producing_invalid_object_is_rejected(api, config_maps, kind, patch, code, reason):
     api.create(config_maps, {"metadata": {"name": "c"}})
-    with refused(code, reason):
+    with raises_status(code, reason):
         api.patch(f"{config_maps}/c", patch, f"application/{kind}+json")
 
 
 @pytest.mark.parametrize("spec", [{"size": "x"}, {"parts": "x"}, {"free": 1}, {"odd": 1}])
-def test_a_configuration_that_does_not_fit_its_schema_cannot_be_applied(api, widgets, widget, spec):
-    with refused(500, ""):
+def test_apply_fails_when_config_violates_schema(api, widgets, widget, spec):
+    with raises_status(500, ""):
         api.patch(f"{widgets}/w", widget(spec=spec), "application/apply-patch+yaml", fieldManager="one", force=True)

@@ -1,4 +1,4 @@
-"""Addresses and node ports of services. Whoever installs a chart waits until its services have them."""
+"""Tests of cluster IP and node port allocation, which Helm waits for during an install."""
 
 import ipaddress
 
@@ -16,7 +16,7 @@ def service(name, **spec):
     return {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}], **spec}}
 
 
-def test_a_service_gets_an_address_of_its_own_and_keeps_it(api, services):
+def test_service_gets_unique_immutable_cluster_ip(api, services):
     first = api.create(services, service("first"))
     second = api.create(services, service("second"))
     address = first["spec"]["clusterIP"]
@@ -28,7 +28,7 @@ def test_a_service_gets_an_address_of_its_own_and_keeps_it(api, services):
         api.patch(f"{services}/first", {"spec": {"clusterIP": "10.0.0.77", "clusterIPs": ["10.0.0.77"]}})
 
 
-def test_a_port_on_every_node_belongs_to_one_service(api, services):
+def test_node_ports_are_unique_and_stable(api, services):
     ports = [{"port": 80, "name": "a"}, {"port": 81, "name": "b"}]
     made = [api.create(services, service(f"s{number}", type="NodePort", ports=ports)) for number in range(3)]
     numbers = [port["nodePort"] for item in made for port in item["spec"]["ports"]]
@@ -38,7 +38,7 @@ def test_a_port_on_every_node_belongs_to_one_service(api, services):
     assert [port["nodePort"] for port in kept["spec"]["ports"]] == numbers[:2]
 
 
-def test_what_a_type_needed_goes_with_it(api, services):
+def test_changing_service_type_clears_type_specific_fields(api, services):
     made = api.create(services, service("s", type="LoadBalancer"))
     assert (made["spec"]["allocateLoadBalancerNodePorts"], made["spec"]["externalTrafficPolicy"]) == (True, "Cluster")
     inner = api.patch(f"{services}/s", {"spec": {"type": "ClusterIP"}})["spec"]
@@ -49,7 +49,7 @@ def test_what_a_type_needed_goes_with_it(api, services):
     assert not {"clusterIP", "clusterIPs", "ipFamilies"} & outer.keys()
 
 
-def test_services_without_an_address_say_so(api, services):
+def test_headless_and_external_name_services_get_no_ip(api, services):
     headless = api.create(services, service("headless", clusterIP="None", selector={"a": "b"}))
     assert headless["spec"]["clusterIPs"] == ["None"]
     elsewhere = api.create(

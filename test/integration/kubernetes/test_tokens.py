@@ -1,4 +1,4 @@
-"""Tokens of service accounts, as `kubectl create token` asks for them."""
+"""Tests of the ServiceAccount TokenRequest API, which `kubectl create token` uses."""
 
 import json
 
@@ -17,7 +17,7 @@ def account(api, namespace):
 
 
 @pytest.fixture
-def who(wire):
+def whoami(wire):
     def ask(token):
         status, answer = wire.send("POST", WHO, b"{}", Authorization=f"Bearer {token}")
         return answer["status"]["userInfo"] if status == 201 else status
@@ -25,39 +25,39 @@ def who(wire):
     return ask
 
 
-def test_a_token_speaks_for_its_account_while_the_account_is_there(api, wire, namespace, account, who):
+def test_token_authenticates_until_service_account_is_deleted(api, wire, namespace, account, whoami):
     made = api.create(f"{account}/token", {"spec": {"expirationSeconds": 600}})
-    found = who(made["status"]["token"])
+    found = whoami(made["status"]["token"])
     assert found["username"] == f"system:serviceaccount:{namespace}:robot"
     assert f"system:serviceaccounts:{namespace}" in found["groups"]
     review = {"spec": {"token": made["status"]["token"]}}
     reviewed = api.create("/apis/authentication.k8s.io/v1/tokenreviews", review)["status"]
     assert (reviewed["authenticated"], reviewed["user"]["uid"]) == (True, api.get(account)["metadata"]["uid"])
     api.delete(account)
-    eventually(lambda: who(made["status"]["token"]) == 401, 30, what="the token has ended with its account")
+    eventually(lambda: whoami(made["status"]["token"]) == 401, 30, what="the token has ended with its account")
 
 
-def test_a_token_for_others_is_none_for_the_server(api, account, who):
+def test_token_for_other_audience_is_rejected(api, account, whoami):
     made = api.create(f"{account}/token", {"spec": {"audiences": ["vault.example"]}})
-    assert who(made["status"]["token"]) == 401
+    assert whoami(made["status"]["token"]) == 401
 
 
 def bound_to(name):
     return {"spec": {"boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": name}}}
 
 
-def test_a_token_for_a_pod_tells_which_one_and_on_which_node(api, namespace, account, who):
+def test_pod_bound_token_identifies_pod_and_node(api, namespace, account, whoami):
     node = api.create("/api/v1/nodes", {"metadata": {"name": namespace}})
     pods = f"/api/v1/namespaces/{namespace}/pods"
-    told = {}
+    extras = {}
     for name, place in (("here", namespace), ("there", "no-node-of-that-name"), ("nowhere", None)):
         spec = {"serviceAccountName": "robot", "containers": [{"name": "c", "image": "i"}]}
         pod = api.create(pods, {"metadata": {"name": name}, "spec": {**spec, **({"nodeName": place} if place else {})}})
-        extra = who(api.create(f"{account}/token", bound_to(name))["status"]["token"])["extra"]
-        told[name] = {key.partition("/")[2]: value for key, value in extra.items()}
-        assert told[name].pop("credential-id")
-        assert (told[name].pop("pod-name"), told[name].pop("pod-uid")) == ([name], [pod["metadata"]["uid"]])
-    assert told == {
+        extra = whoami(api.create(f"{account}/token", bound_to(name))["status"]["token"])["extra"]
+        extras[name] = {key.partition("/")[2]: value for key, value in extra.items()}
+        assert extras[name].pop("credential-id")
+        assert (extras[name].pop("pod-name"), extras[name].pop("pod-uid")) == ([name], [pod["metadata"]["uid"]])
+    assert extras == {
         "here": {"node-name": [namespace], "node-uid": [node["metadata"]["uid"]]},
         "there": {"node-name": ["no-node-of-that-name"]},
         "nowhere": {},
@@ -65,7 +65,7 @@ def test_a_token_for_a_pod_tells_which_one_and_on_which_node(api, namespace, acc
     api.delete(f"/api/v1/nodes/{namespace}")
 
 
-def test_a_token_is_bound_to_no_pod_of_another_account(api, wire, namespace, account):
+def test_token_cannot_be_bound_to_pod_of_other_service_account(api, wire, namespace, account):
     api.create(f"/api/v1/namespaces/{namespace}/serviceaccounts", {"metadata": {"name": "other"}})
     spec = {"serviceAccountName": "other", "containers": [{"name": "c", "image": "i"}]}
     api.create(f"/api/v1/namespaces/{namespace}/pods", {"metadata": {"name": "p"}, "spec": spec})
@@ -87,6 +87,6 @@ def test_a_token_is_bound_to_no_pod_of_another_account(api, wire, namespace, acc
         ("none", 400, "of type v1.TokenRequestSpec"),
     ],
 )
-def test_a_token_that_cannot_be_given_is_refused(wire, account, spec, status, words):
+def test_invalid_token_request_is_rejected(wire, account, spec, status, words):
     found, answer = wire.send("POST", f"{account}/token", json.dumps({"spec": spec}))
     assert (found, words in answer["message"]) == (status, True), answer

@@ -1,4 +1,4 @@
-"""Validating webhooks over TLS."""
+"""Tests of how the API server calls validating webhooks over TLS."""
 
 import base64
 import json
@@ -16,7 +16,7 @@ CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigu
 
 @pytest.fixture(scope="module")
 def hook():
-    """A webhook server over TLS that refuses what a test tells it to."""
+    """Run a TLS webhook server whose response the test controls."""
     pair = self_signed("127.0.0.1")
     seen, probes = [], []
     answer = {"allowed": True}
@@ -65,8 +65,8 @@ def entry(hook, namespace, path, group, resource, **more):
 
 
 @pytest.fixture
-def hooked(api, hook, namespace, config_maps):
-    """Registers the webhook for widgets of one namespace; returns when the server asks it."""
+def register_webhook(api, hook, namespace, config_maps):
+    """Return a function that registers the webhook for widgets and waits until the server calls it."""
 
     def register(**more):
         webhooks = [
@@ -88,8 +88,8 @@ def hooked(api, hook, namespace, config_maps):
     api.delete(f"{CONFIGURATIONS}/{namespace}")
 
 
-def test_a_webhook_sees_the_complete_object_and_its_refusal_reaches_the_client(api, hook, hooked, widgets, widget):
-    hooked()
+def test_webhook_receives_defaulted_object_and_denial_reaches_client(api, hook, register_webhook, widgets, widget):
+    register_webhook()
     api.create(widgets, widget(spec={}))
     review = hook["seen"][0]
     assert (review["operation"], review["object"]["spec"], review["oldObject"]) == ("CREATE", {"size": 1}, None)
@@ -105,38 +105,38 @@ def test_a_webhook_sees_the_complete_object_and_its_refusal_reaches_the_client(a
 
 
 @pytest.mark.requirement("FAULT-111")
-def test_a_webhook_that_cannot_be_trusted_fails_or_is_ignored_as_it_says(api, hooked, widgets, widget, settles):
+def test_failed_webhook_call_follows_failure_policy(api, register_webhook, widgets, widget, retry_until_accepted):
     other = base64.b64encode(self_signed("127.0.0.1").certificate).decode()
-    hooked(clientConfig={"url": "https://127.0.0.1:1/x", "caBundle": other}, timeoutSeconds=2)
+    register_webhook(clientConfig={"url": "https://127.0.0.1:1/x", "caBundle": other}, timeoutSeconds=2)
     with pytest.raises(ApiStatusError, match="failed calling webhook") as caught:
         api.create(widgets, widget())
     assert (caught.value.code, caught.value.reason) == (500, "InternalError")
     name = widgets.split("/")[5]
     change = [{"op": "replace", "path": "/webhooks/0/failurePolicy", "value": "Ignore"}]
     api.patch(f"{CONFIGURATIONS}/{name}", change, "application/json-patch+json")
-    settles(lambda: api.create(widgets, widget()), "the failure is ignored")
+    retry_until_accepted(lambda: api.create(widgets, widget()), "the failure is ignored")
 
 
-def test_match_conditions_choose_what_is_reviewed(api, hook, hooked, widgets, widget):
-    hooked(matchConditions=[{"name": "big", "expression": "object.spec.size > 50"}])
+def test_match_conditions_filter_webhook_calls(api, hook, register_webhook, widgets, widget):
+    register_webhook(matchConditions=[{"name": "big", "expression": "object.spec.size > 50"}])
     api.create(widgets, widget("small"))
     api.create(widgets, widget("big", spec={"size": 60}))
     assert [item["name"] for item in hook["seen"]] == ["big"]
 
 
-def test_a_webhook_is_found_by_its_service(api, hook, hooked, namespace, widgets, widget):
+def test_webhook_is_resolved_through_its_service(api, hook, register_webhook, namespace, widgets, widget):
     spec = {"type": "ExternalName", "externalName": "localhost"}
     api.create(f"/api/v1/namespaces/{namespace}/services", {"metadata": {"name": "front"}, "spec": spec})
     port = int(hook["url"].rpartition(":")[2])
     service = {"namespace": namespace, "name": "front", "path": "/check", "port": port}
-    hooked(clientConfig={"service": service, "caBundle": hook["ca"]})
-    # The certificate is for another name than the Service's: the server has come as far as to find that out.
+    register_webhook(clientConfig={"service": service, "caBundle": hook["ca"]})
+    # The certificate does not match the Service name. This error proves that the server connected.
     with pytest.raises(ApiStatusError, match=f"https://front.{namespace}.svc:{port}/check.*certificate"):
         api.create(widgets, widget())
 
 
-def test_a_webhook_whose_service_is_missing_cannot_be_called(api, hook, hooked, namespace, widgets, widget):
-    hooked(clientConfig={"service": {"namespace": namespace, "name": "nobody"}, "caBundle": hook["ca"]})
+def test_webhook_call_fails_when_service_is_missing(api, hook, register_webhook, namespace, widgets, widget):
+    register_webhook(clientConfig={"service": {"namespace": namespace, "name": "nobody"}, "caBundle": hook["ca"]})
     with pytest.raises(ApiStatusError, match='service "nobody" not found') as caught:
         api.create(widgets, widget())
     assert (caught.value.code, caught.value.reason) == (500, "InternalError")

@@ -20,7 +20,7 @@ from homelab_autoscaler.claim.names import claim_provider_id
 
 
 @pytest.fixture
-def cluster(control_plane, our_kinds, namespace):
+def cluster(control_plane, installed_crds, namespace):
     with control_plane.namespace() as other:
         created = ProviderCluster(control_plane.kubeconfig, namespace, other)
         yield created

@@ -1,4 +1,4 @@
-"""One API server per module, a namespace per test."""
+"""Fixtures that provide one embedded API server per module and one namespace per test."""
 
 import itertools
 

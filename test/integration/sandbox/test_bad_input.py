@@ -1,4 +1,4 @@
-"""Bad input that only the embedded API server meets, or only it can be asked about."""
+"""Tests of invalid input that are specific to the embedded API server."""
 
 import asyncio
 import logging
@@ -16,14 +16,14 @@ def wire(server):
 
 
 @pytest.fixture
-def quiet(caplog):
-    """Fails a test during which the server met an error of its own."""
+def no_server_errors(caplog):
+    """Fail the test if the server logs an unexpected error."""
     with caplog.at_level(logging.ERROR):
         yield
     assert [record.getMessage() for record in caplog.records if "unexpected error" in record.getMessage()] == []
 
 
-def test_a_continue_token_from_before_the_log_is_expired_and_offers_the_rest(server, wire, api, quiet):
+def test_expired_continue_token_returns_410_with_new_token(server, wire, api, no_server_errors):
     for name in ("stale-a", "stale-b"):
         api.create(CONFIG_MAPS, {"metadata": {"name": name}})
     token = api.list(CONFIG_MAPS, limit=1)["metadata"]["continue"]
@@ -44,12 +44,12 @@ def test_a_continue_token_from_before_the_log_is_expired_and_offers_the_rest(ser
         {"Host": "page.example:80"},
     ],
 )
-def test_a_web_page_in_a_browser_is_not_served(wire, quiet, headers):
+def test_cross_origin_browser_request_is_forbidden(wire, no_server_errors, headers):
     assert wire.send("POST", CONFIG_MAPS, b'{"metadata": {"name": "csrf"}}', **headers)[0] == 403
     assert wire.send("GET", f"{CONFIG_MAPS}/csrf")[0] == 404
 
 
-def test_a_watch_ends_when_its_client_goes_away(server, wire, quiet):
+def test_watch_closes_when_client_disconnects(server, wire, no_server_errors):
     before = server.run(lambda: server.server.open_watches)
     connections = []
     for _ in range(20):
@@ -67,11 +67,11 @@ def test_a_watch_ends_when_its_client_goes_away(server, wire, quiet):
         server.call(asyncio.sleep(0.01))
 
 
-def test_a_body_of_ten_megabytes_is_read_to_its_end_and_answered(wire, quiet):
+def test_ten_megabyte_body_gets_413_response(wire, no_server_errors):
     status, answer = wire.send("POST", CONFIG_MAPS, b'{"data": {"a": "' + b"x" * 10_000_000 + b'"}}')
     assert (status, answer["reason"]) == (413, "RequestEntityTooLarge")
 
 
-def test_values_nested_deeper_than_documented_are_refused(wire, quiet):
+def test_excessively_nested_json_is_rejected(wire, no_server_errors):
     status, answer = wire.send("POST", CONFIG_MAPS, b'{"a":' * 300 + b"1" + b"}" * 300)
     assert (status, answer["message"]) == (400, "json: exceeded max depth of 200")

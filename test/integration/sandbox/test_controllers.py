@@ -1,4 +1,4 @@
-"""Garbage collection, namespaces, budgets and workloads, on a manual clock."""
+"""Tests of the simulated garbage collector and the namespace, PDB and workload controllers."""
 
 import asyncio
 
@@ -25,9 +25,9 @@ HOLD = "example.dev/hold"
 REVISION = "deployment.kubernetes.io/revision"
 
 
-def run(story, *nodes):
+def run(scenario, *nodes):
     simulators = SimulatorOptions(nodes=tuple(map(NodeSpec, nodes)), host_node=False)
-    run_scenario(story, World(ControlPlaneOptions(simulators=simulators)))
+    run_scenario(scenario, World(ControlPlaneOptions(simulators=simulators)))
 
 
 def reference(owner, **more):
@@ -47,14 +47,14 @@ async def config_map(world, name, *owners, namespace="default", finalizers=(), *
     return await world.create(CONFIG_MAPS, {"metadata": meta}, namespace)
 
 
-async def there(world, resource, name, namespace="default"):
+async def get_or_none(world, resource, name, namespace="default"):
     answer = await world.admin.request("GET", path(resource, namespace, name))
     return answer.json() if answer.status == 200 else None
 
 
-async def gone(world, resource, name, namespace="default", within=10):
+async def wait_until_gone(world, resource, name, namespace="default", within=10):
     async def check():
-        return await there(world, resource, name, namespace) is None
+        return await get_or_none(world, resource, name, namespace) is None
 
     await world.eventually(check, f"{resource.kind} {name} is gone", within=within)
 
@@ -63,120 +63,120 @@ async def delete(world, resource, name, policy="Background", namespace="default"
     await world.admin.delete(path(resource, namespace, name), {"propagationPolicy": policy})
 
 
-async def release(world, resource, name, namespace="default"):
+async def remove_finalizers(world, resource, name, namespace="default"):
     await world.admin.patch(path(resource, namespace, name), {"metadata": {"finalizers": None}})
 
 
-def test_dependents_and_their_dependents_go_with_their_owner():
-    async def story(world):
+def test_deleting_owner_cascades_to_all_dependents():
+    async def scenario(world):
         owner = await config_map(world, "owner")
         kid = await config_map(world, "kid", owner)
         await world.create(SECRETS, {"metadata": {"name": "grandkid", "ownerReferences": [reference(kid)]}})
         await delete(world, CONFIG_MAPS, "owner")
-        await gone(world, CONFIG_MAPS, "kid")
-        await gone(world, SECRETS, "grandkid")
+        await wait_until_gone(world, CONFIG_MAPS, "kid")
+        await wait_until_gone(world, SECRETS, "grandkid")
 
-    run(story)
+    run(scenario)
 
 
-def test_a_dependent_of_two_owners_goes_when_both_are_gone():
-    async def story(world):
+def test_dependent_is_kept_until_both_owners_are_deleted():
+    async def scenario(world):
         one, two = await config_map(world, "one"), await config_map(world, "two")
         await config_map(world, "kid", one, two)
         await delete(world, CONFIG_MAPS, "one")
 
         async def dropped():
-            kid = await there(world, CONFIG_MAPS, "kid")
+            kid = await get_or_none(world, CONFIG_MAPS, "kid")
             return [owner["name"] for owner in kid["metadata"]["ownerReferences"]] == ["two"]
 
         await world.eventually(dropped, "the dead reference is dropped")
         await world.advance(60)
-        assert await there(world, CONFIG_MAPS, "kid")
+        assert await get_or_none(world, CONFIG_MAPS, "kid")
         await delete(world, CONFIG_MAPS, "two")
-        await gone(world, CONFIG_MAPS, "kid")
+        await wait_until_gone(world, CONFIG_MAPS, "kid")
 
-    run(story)
+    run(scenario)
 
 
-def test_both_owners_gone_at_once_take_their_dependent():
-    async def story(world):
+def test_dependent_is_deleted_when_both_owners_are_deleted_together():
+    async def scenario(world):
         one, two = await config_map(world, "one"), await config_map(world, "two")
         await config_map(world, "kid", one, two)
         await delete(world, CONFIG_MAPS, "one")
         await delete(world, CONFIG_MAPS, "two")
-        await gone(world, CONFIG_MAPS, "kid")
+        await wait_until_gone(world, CONFIG_MAPS, "kid")
 
-    run(story)
+    run(scenario)
 
 
-def test_an_owner_made_anew_under_its_name_is_another_owner():
-    async def story(world):
+def test_recreated_owner_does_not_keep_old_dependents():
+    async def scenario(world):
         owner = await config_map(world, "owner")
         await config_map(world, "kid", owner)
         await delete(world, CONFIG_MAPS, "owner")
         await config_map(world, "owner")
-        await gone(world, CONFIG_MAPS, "kid")
-        assert await there(world, CONFIG_MAPS, "owner")
+        await wait_until_gone(world, CONFIG_MAPS, "kid")
+        assert await get_or_none(world, CONFIG_MAPS, "owner")
 
-    run(story)
+    run(scenario)
 
 
-def test_an_owner_in_foreground_deletion_waits_for_dependents_that_block_it():
-    async def story(world):
+def test_foreground_deletion_waits_for_blocking_dependents():
+    async def scenario(world):
         owner = await config_map(world, "owner")
         await config_map(world, "kid", owner, finalizers=[HOLD], blockOwnerDeletion=True)
         await delete(world, CONFIG_MAPS, "owner", "Foreground")
 
-        async def marked():
-            return "deletionTimestamp" in (await there(world, CONFIG_MAPS, "kid"))["metadata"]
+        async def is_deleting():
+            return "deletionTimestamp" in (await get_or_none(world, CONFIG_MAPS, "kid"))["metadata"]
 
-        await world.eventually(marked, "the dependent is being deleted")
+        await world.eventually(is_deleting, "the dependent is being deleted")
         await world.advance(60)
-        assert (await there(world, CONFIG_MAPS, "owner"))["metadata"]["finalizers"] == ["foregroundDeletion"]
-        await release(world, CONFIG_MAPS, "kid")
-        await gone(world, CONFIG_MAPS, "owner")
-        assert await there(world, CONFIG_MAPS, "kid") is None
+        assert (await get_or_none(world, CONFIG_MAPS, "owner"))["metadata"]["finalizers"] == ["foregroundDeletion"]
+        await remove_finalizers(world, CONFIG_MAPS, "kid")
+        await wait_until_gone(world, CONFIG_MAPS, "owner")
+        assert await get_or_none(world, CONFIG_MAPS, "kid") is None
 
-    run(story)
+    run(scenario)
 
 
-def test_a_circle_of_owners_in_foreground_deletion_is_broken():
-    async def story(world):
+def test_foreground_deletion_breaks_ownership_cycle():
+    async def scenario(world):
         one = await config_map(world, "one")
         two = await config_map(world, "two", one, blockOwnerDeletion=True)
         circle = {"metadata": {"ownerReferences": [reference(two, blockOwnerDeletion=True)]}}
         await world.admin.patch(path(CONFIG_MAPS, "default", "one"), circle)
         await world.advance(1)
         await delete(world, CONFIG_MAPS, "one", "Foreground")
-        await gone(world, CONFIG_MAPS, "two")
-        await gone(world, CONFIG_MAPS, "one")
+        await wait_until_gone(world, CONFIG_MAPS, "two")
+        await wait_until_gone(world, CONFIG_MAPS, "one")
 
-    run(story)
+    run(scenario)
 
 
-def test_orphans_stay_without_their_owner():
-    async def story(world):
+def test_orphan_deletion_keeps_dependents():
+    async def scenario(world):
         owner = await config_map(world, "owner")
         await config_map(world, "kid", owner)
         await delete(world, CONFIG_MAPS, "owner", "Orphan")
-        await gone(world, CONFIG_MAPS, "owner")
+        await wait_until_gone(world, CONFIG_MAPS, "owner")
         await world.advance(60)
-        assert "ownerReferences" not in (await there(world, CONFIG_MAPS, "kid"))["metadata"]
+        assert "ownerReferences" not in (await get_or_none(world, CONFIG_MAPS, "kid"))["metadata"]
 
-    run(story)
+    run(scenario)
 
 
-def test_an_owner_of_a_kind_that_is_not_served_is_waited_for():
-    async def story(world):
+def test_dependent_of_unknown_kind_is_kept():
+    async def scenario(world):
         stranger = {"apiVersion": "example.dev/v1", "kind": "Thing", "metadata": {"name": "t", "uid": "u-1"}}
         await config_map(world, "kid", stranger)
         await world.advance(120)
-        assert await there(world, CONFIG_MAPS, "kid")
+        assert await get_or_none(world, CONFIG_MAPS, "kid")
 
-    run(story)
+    run(scenario)
 
 
-def test_custom_objects_are_collected_also_of_kinds_that_come_later():
+def test_custom_resources_of_new_crd_are_garbage_collected():
     names = {"plural": "things", "singular": "thing", "kind": "Thing", "listKind": "ThingList"}
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -185,7 +185,7 @@ def test_custom_objects_are_collected_also_of_kinds_that_come_later():
         "spec": {"group": "example.dev", "scope": "Namespaced", "names": names, "versions": [version]},
     }
 
-    async def story(world):
+    async def scenario(world):
         await world.create(CRDS, definition)
         things = "/apis/example.dev/v1/namespaces/default/things"
 
@@ -200,33 +200,33 @@ def test_custom_objects_are_collected_also_of_kinds_that_come_later():
         await config_map(world, "grandkid", kid)
         await world.advance(1)
         await world.admin.delete(f"{things}/owner", {"propagationPolicy": "Background"})
-        await gone(world, CONFIG_MAPS, "grandkid")
+        await wait_until_gone(world, CONFIG_MAPS, "grandkid")
         assert (await world.admin.list(things))["items"] == []
 
-    run(story)
+    run(scenario)
 
 
-def test_a_deleted_namespace_empties_itself_and_goes():
-    async def story(world):
+def test_namespace_deletion_removes_contents_first():
+    async def scenario(world):
         await world.create(NAMESPACES, {"metadata": {"name": "doomed"}}, None)
         await config_map(world, "a", namespace="doomed")
         await config_map(world, "held", namespace="doomed", finalizers=[HOLD])
         await world.admin.delete(path(NAMESPACES, name="doomed"))
-        await gone(world, CONFIG_MAPS, "a", "doomed")
+        await wait_until_gone(world, CONFIG_MAPS, "a", "doomed")
 
-        async def told():
+        async def namespace_conditions():
             space = await world.admin.get(path(NAMESPACES, name="doomed"))
             return {item["type"]: item for item in space["status"].get("conditions", [])}
 
-        conditions = await world.eventually(told, "the namespace says what holds it")
+        conditions = await world.eventually(namespace_conditions, "the namespace says what holds it")
         assert f"{HOLD} in 1 resource instances" in conditions["NamespaceFinalizersRemaining"]["message"]
         assert "configmaps has 1 resource instances" in conditions["NamespaceContentRemaining"]["message"]
-        await release(world, CONFIG_MAPS, "held", "doomed")
-        await gone(world, NAMESPACES, "doomed", None)
+        await remove_finalizers(world, CONFIG_MAPS, "held", "doomed")
+        await wait_until_gone(world, NAMESPACES, "doomed", None)
         await world.create(NAMESPACES, {"metadata": {"name": "doomed"}}, None)
         await config_map(world, "a", namespace="doomed")
 
-    run(story)
+    run(scenario)
 
 
 def deployment(replicas, image="x", name="web"):
@@ -236,7 +236,7 @@ def deployment(replicas, image="x", name="web"):
     return {"metadata": {"name": name}, "spec": spec}
 
 
-async def available(world, count):
+async def wait_until_available(world, count):
     async def check():
         status = (await world.get(DEPLOYMENTS, "web"))["status"]
         pods = [pod for pod in await world.items(PODS) if "deletionTimestamp" not in pod["metadata"]]
@@ -246,16 +246,16 @@ async def available(world, count):
 
 
 @pytest.mark.slow
-def test_a_deployment_keeps_its_pods_through_deletion_scaling_and_a_new_image():
-    async def story(world):
+def test_deployment_handles_pod_deletion_scaling_and_rollout():
+    async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
-        await available(world, 2)
+        await wait_until_available(world, 2)
         first = (await world.items(PODS))[0]["metadata"]["name"]
         await world.admin.delete(path(PODS, "default", first))
-        await available(world, 2)
-        assert await there(world, PODS, first) is None
+        await wait_until_available(world, 2)
+        assert await get_or_none(world, PODS, first) is None
         await world.admin.patch(path(DEPLOYMENTS, "default", "web", "scale"), {"spec": {"replicas": 1}})
-        await available(world, 1)
+        await wait_until_available(world, 1)
         image = [{"name": "c", "image": "y"}]
         await world.admin.patch(
             path(DEPLOYMENTS, "default", "web"), {"spec": {"template": {"spec": {"containers": image}}}}
@@ -274,13 +274,13 @@ def test_a_deployment_keeps_its_pods_through_deletion_scaling_and_a_new_image():
 
         await world.eventually(empty, "everything is gone", within=60)
 
-    run(story, "n1")
+    run(scenario, "n1")
 
 
-def test_a_rollback_finds_its_revision_and_becomes_the_newest():
-    async def story(world):
+def test_rollback_reuses_replica_set_as_newest_revision():
+    async def scenario(world):
         made = await world.create(DEPLOYMENTS, deployment(1, image="one"))
-        await available(world, 1)
+        await wait_until_available(world, 1)
         where = path(DEPLOYMENTS, "default", "web")
         other = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "two"}]}}}}
         await world.admin.patch(where, other)
@@ -310,13 +310,13 @@ def test_a_rollback_finds_its_revision_and_becomes_the_newest():
 
         await world.eventually(settled, "the rollout is complete", within=120)
 
-    run(story, "n1")
+    run(scenario, "n1")
 
 
-def test_a_new_image_that_is_never_ready_leaves_no_pods_behind_when_the_next_one_comes():
-    async def story(world):
+def test_new_rollout_removes_pods_of_stuck_rollout():
+    async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
-        await available(world, 2)
+        await wait_until_available(world, 2)
         where = path(DEPLOYMENTS, "default", "web")
         for image, ready in (("bad", "-1"), ("worse", "-1")):
             annotations = {"kube-sandbox/ready-seconds": ready}
@@ -333,11 +333,11 @@ def test_a_new_image_that_is_never_ready_leaves_no_pods_behind_when_the_next_one
 
             await world.eventually(rolled, f"the first image still serves beside {image}", within=120)
 
-    run(story, "n1")
+    run(scenario, "n1")
 
 
-def test_the_containers_of_a_pod_deleted_by_force_end_as_well():
-    async def story(world):
+def test_force_deleting_pod_stops_its_containers():
+    async def scenario(world):
         spec = {"nodeName": "n1", "containers": [{"name": "c", "image": "x"}]}
         await world.create(PODS, {"metadata": {"name": "p"}, "spec": spec})
 
@@ -346,7 +346,7 @@ def test_the_containers_of_a_pod_deleted_by_force_end_as_well():
 
         await world.eventually(running, "the pod runs")
         await world.admin.delete(path(PODS, "default", "p"), {"gracePeriodSeconds": 0})
-        assert await there(world, PODS, "p") is None
+        assert await get_or_none(world, PODS, "p") is None
 
         def ended():
             return "pod default/p" not in {task.get_name() for task in asyncio.all_tasks()}
@@ -354,7 +354,7 @@ def test_the_containers_of_a_pod_deleted_by_force_end_as_well():
         assert not ended()
         await world.eventually(ended, "the kubelet has nothing more to do for it", within=5)
 
-    run(story, "n1")
+    run(scenario, "n1")
 
 
 async def evict(world, name):
@@ -362,12 +362,12 @@ async def evict(world, name):
     return await world.admin.request("POST", path(PODS, "default", name, "eviction"), body=body)
 
 
-def test_a_budget_lets_a_drain_go_on_only_as_fast_as_replacements_get_ready():
-    async def story(world):
+def test_pdb_blocks_eviction_until_replacement_is_ready():
+    async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
         budget = {"metadata": {"name": "b"}, "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}}}
         await world.create(POD_DISRUPTION_BUDGETS, budget)
-        await available(world, 2)
+        await wait_until_available(world, 2)
         names = [pod["metadata"]["name"] for pod in await world.items(PODS)]
         assert (await evict(world, names[0])).status == 429
         await world.admin.patch(path(POD_DISRUPTION_BUDGETS, "default", "b"), {"spec": {"minAvailable": 1}})
@@ -378,12 +378,12 @@ def test_a_budget_lets_a_drain_go_on_only_as_fast_as_replacements_get_ready():
         await world.eventually(allowed, "one disruption is allowed")
         assert (await evict(world, names[0])).status == 201
         assert (await evict(world, names[1])).status == 429
-        await gone(world, PODS, names[0])
-        await available(world, 2)
+        await wait_until_gone(world, PODS, names[0])
+        await wait_until_available(world, 2)
         await world.eventually(allowed, "one disruption is allowed again")
         assert (await evict(world, names[1])).status == 201
 
-    run(story, "n1", "n2")
+    run(scenario, "n1", "n2")
 
 
 FAULTS = {
@@ -392,34 +392,34 @@ FAULTS = {
     "writes conflict": Fault(kind="conflict", probability=0.3, count=60),
     "replies are lost": Fault(kind="drop-reply", probability=0.2, count=60),
     "the server is overloaded": Fault(kind="too-many-requests", probability=0.3, count=60),
-    "the server is ill": Fault(kind="error", code=503, probability=0.3, count=60),
+    "the server returns 503": Fault(kind="error", code=503, probability=0.3, count=60),
     "events come twice": Fault(kind="duplicate-event"),
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("title", FAULTS)
-def test_the_cluster_converges_although(title):
-    async def story(world):
+def test_deployment_converges_despite_api_faults(title):
+    async def scenario(world):
         world.plane.server.faults.add(FAULTS[title])
-        await asked(lambda: world.create(DEPLOYMENTS, deployment(3)), world)
-        await asked(lambda: available(world, 3), world)
-        owner = await asked(lambda: there(world, DEPLOYMENTS, "web"), world)
+        await retry(lambda: world.create(DEPLOYMENTS, deployment(3)), world)
+        await retry(lambda: wait_until_available(world, 3), world)
+        owner = await retry(lambda: get_or_none(world, DEPLOYMENTS, "web"), world)
         assert owner is not None
-        await asked(lambda: delete(world, DEPLOYMENTS, "web"), world)
+        await retry(lambda: delete(world, DEPLOYMENTS, "web"), world)
 
         async def empty():
             return not await world.items(PODS) and not await world.items(REPLICA_SETS)
 
-        await asked(lambda: world.eventually(empty, "everything is gone", within=120), world)
+        await retry(lambda: world.eventually(empty, "everything is gone", within=120), world)
         created = [write for write in world.plane.server.writes if write.resource == "pods" and write.type == "ADDED"]
         assert len(created) == 3
 
-    run(story, "n1")
+    run(scenario, "n1")
 
 
-async def asked(action, world):
-    """A person asks again until the server answers; what was done by a lost request is found done."""
+async def retry(action, world):
+    """Retry until the server responds. AlreadyExists and NotFound mean that an earlier attempt succeeded."""
     for _ in range(200):
         try:
             return await action()

@@ -1,4 +1,4 @@
-"""The control plane at the desk answers on both loopback addresses, as everything that opens a port does."""
+"""Test that the local control plane listens on both the IPv4 and the IPv6 loopback address."""
 
 import contextlib
 import json
@@ -21,7 +21,7 @@ def loopbacks():
 
 
 @pytest.mark.parametrize("host", ["localhost", "::"])
-def test_it_answers_at_every_loopback_address(host):
+def test_server_responds_on_every_loopback_address(host):
     hosted = HostedControlPlane(ControlPlaneOptions(host=host))
     url = hosted.start()
     try:

@@ -1,4 +1,4 @@
-"""Faults: what happens to the requests that they hit, and to no others."""
+"""Tests that injected faults affect the matching requests and no others."""
 
 import json
 import urllib.error
@@ -18,7 +18,7 @@ def maps(namespace):
 
 
 def watch(server, path, start, seconds=1, **query):
-    """The events of a watch until its end, as (type, name)."""
+    """Collect the events of a watch as (type, name) until it ends."""
 
     async def collect():
         events = server.server.local().watch(path, resource_version=start, query={"timeoutSeconds": seconds, **query})
@@ -30,7 +30,7 @@ def watch(server, path, start, seconds=1, **query):
     return server.call(collect())
 
 
-def present(api, path):
+def current_resource_version(api, path):
     return api.list(path)["metadata"]["resourceVersion"]
 
 
@@ -44,7 +44,7 @@ def present(api, path):
         ({"kind": "error", "code": 504}, 504, "Timeout"),
     ],
 )
-def test_an_error_hits_as_often_as_it_says_and_nothing_is_done(server, api, maps, fault, code, reason):
+def test_error_fault_fires_count_times_without_writing(server, api, maps, fault, code, reason):
     server.add_fault(Fault.from_json({"verb": "create", "resource": "configmaps", "count": 2, **fault}))
     for _ in range(2):
         with pytest.raises(ApiStatusError) as caught:
@@ -54,7 +54,7 @@ def test_an_error_hits_as_often_as_it_says_and_nothing_is_done(server, api, maps
     api.create(maps, {"metadata": {"name": "x"}})
 
 
-def test_a_fault_spares_other_verbs_kinds_names_and_users(server, api, maps):
+def test_fault_ignores_non_matching_requests(server, api, maps):
     fault = Fault(kind="error", verb="patch", resource="configmaps", name="a*", user="system:serviceaccount:*")
     identity = server.add_fault(fault)
     api.create(maps, {"metadata": {"name": "a1"}})
@@ -67,7 +67,7 @@ def test_a_fault_spares_other_verbs_kinds_names_and_users(server, api, maps):
     assert server.run(lambda: server.server.faults.hits(identity)) == 1
 
 
-def test_a_dropped_reply_comes_after_the_commit_and_a_reset_before(server, api, maps):
+def test_dropped_reply_commits_write_but_reset_does_not(server, api, maps):
     server.add_fault(Fault(kind="drop-reply", verb="create", count=1))
     with pytest.raises(ConnectionLostError):
         api.create(maps, {"metadata": {"name": "committed"}})
@@ -77,7 +77,7 @@ def test_a_dropped_reply_comes_after_the_commit_and_a_reset_before(server, api, 
     assert [item["metadata"]["name"] for item in api.list(maps)["items"]] == ["committed"]
 
 
-def test_over_http_a_dropped_reply_is_a_closed_connection(server, maps):
+def test_dropped_reply_closes_http_connection(server, maps):
     server.add_fault(Fault(kind="drop-reply", verb="create", count=1))
     request = urllib.request.Request(
         server.url + maps,
@@ -90,7 +90,7 @@ def test_over_http_a_dropped_reply_is_a_closed_connection(server, maps):
         assert answer.status == 200
 
 
-def test_the_same_seed_hits_the_same_requests(maps):
+def test_same_seed_fails_same_requests(maps):
     def run(seed):
         with running_api_server() as server:
             api = server.client()
@@ -112,7 +112,7 @@ def test_the_same_seed_hits_the_same_requests(maps):
 
 
 @pytest.mark.slow
-def test_a_stale_read_shows_an_older_state_and_watches_go_on_from_it(server, api, maps):
+def test_stale_read_returns_old_state_and_watch_catches_up(server, api, maps):
     api.create(maps, {"metadata": {"name": "a"}, "data": {"v": "1"}})
     api.patch(f"{maps}/a", {"data": {"v": "2"}})
     server.add_fault(Fault(kind="stale-read", resource="configmaps", revisions=1, count=2))
@@ -124,8 +124,8 @@ def test_a_stale_read_shows_an_older_state_and_watches_go_on_from_it(server, api
 
 
 @pytest.mark.slow
-def test_a_watch_is_cut_after_as_many_events_as_it_says(server, api, maps):
-    start = present(api, maps)
+def test_watch_is_cut_after_configured_event_count(server, api, maps):
+    start = current_resource_version(api, maps)
     for name in "abc":
         api.create(maps, {"metadata": {"name": name}})
     server.add_fault(Fault(kind="watch-cut", resource="configmaps", events=2, count=1))
@@ -133,16 +133,16 @@ def test_a_watch_is_cut_after_as_many_events_as_it_says(server, api, maps):
     assert watch(server, maps, start) == [("ADDED", "a"), ("ADDED", "b"), ("ADDED", "c")]
 
 
-def test_a_watch_expires_on_demand(server, api, maps):
-    start = present(api, maps)
+def test_watch_expired_fault_returns_410(server, api, maps):
+    start = current_resource_version(api, maps)
     api.create(maps, {"metadata": {"name": "a"}})
     server.add_fault(Fault(kind="watch-expired", resource="configmaps", events=1, count=1))
     assert watch(server, maps, start, 30) == [("ADDED", "a"), ("ERROR", 410)]
 
 
 @pytest.mark.slow
-def test_a_stalled_watch_loses_nothing(server, api, maps):
-    start = present(api, maps)
+def test_stalled_watch_loses_no_events(server, api, maps):
+    start = current_resource_version(api, maps)
     for name in "ab":
         api.create(maps, {"metadata": {"name": name}})
     server.add_fault(Fault(kind="watch-stall", resource="configmaps", events=1, seconds=0.2, count=1))
@@ -150,8 +150,8 @@ def test_a_stalled_watch_loses_nothing(server, api, maps):
 
 
 @pytest.mark.slow
-def test_events_come_twice_or_late_but_in_order(server, api, maps):
-    start = present(api, maps)
+def test_duplicated_and_delayed_events_stay_in_order(server, api, maps):
+    start = current_resource_version(api, maps)
     for name in "abc":
         api.create(maps, {"metadata": {"name": name}})
     server.add_fault(Fault(kind="duplicate-event", resource="configmaps", after=1, count=1))
@@ -159,8 +159,8 @@ def test_events_come_twice_or_late_but_in_order(server, api, maps):
     assert watch(server, maps, start) == [("ADDED", "a"), ("ADDED", "b"), ("ADDED", "b"), ("ADDED", "c")]
 
 
-def test_a_small_log_forces_clients_to_list_again(server, api, maps):
-    start = present(api, maps)
+def test_small_event_log_forces_relist(server, api, maps):
+    start = current_resource_version(api, maps)
     size = server.run(lambda: server.server.store.log_size)
     server.run(lambda: server.server.faults.limit_log(1))
     for name in "ab":
@@ -180,7 +180,7 @@ def call(server, method, path, body=None):
             return error.code, json.load(error)
 
 
-def test_faults_and_writes_can_be_reached_over_http(server, api, maps):
+def test_faults_and_write_log_are_available_over_http(server, api, maps):
     status, answer = call(server, "POST", "/sandbox/faults", {"kind": "error", "verb": "delete", "code": 503})
     assert status == 201
     api.create(maps, {"metadata": {"name": "x"}})

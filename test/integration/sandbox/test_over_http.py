@@ -1,4 +1,4 @@
-"""The same cluster as a person meets it: over HTTP, in a thread or as a process, in real time made fast."""
+"""Tests of the sandbox over HTTP, run in a thread or a subprocess with accelerated real time."""
 
 import json
 import signal
@@ -29,7 +29,7 @@ def read(url):
         return answer.read().decode()
 
 
-def test_a_job_is_created_and_followed_over_http(cluster):
+def test_job_is_created_and_its_logs_are_followed_over_http(cluster):
     client = cluster.client("me")
     cluster.eventually(lambda: client.get(path(NODES, name="sandbox-host")), "the host node is there")
     container = {"name": "main", "image": "x", "command": ["sh", "-c", "echo one; sleep 0.2; echo two"]}
@@ -51,7 +51,7 @@ def set_clock(cluster, text):
     return urllib.request.Request(f"{cluster.url}/sandbox/clock", json.dumps({"now": text}).encode(), method="POST")
 
 
-def test_the_clocks_of_the_cluster_are_set_over_http_and_clients_hear_of_it(cluster):
+def test_setting_clock_changes_date_header_and_timestamps(cluster):
     with urllib.request.urlopen(set_clock(cluster, "2031-12-24T18:00:00+01:00"), timeout=30) as answer:
         assert answer.headers["Date"].startswith("Wed, 24 Dec 2031 17:0")
     made = cluster.client("me").create("/api/v1/namespaces", {"metadata": {"name": "new"}})
@@ -61,24 +61,24 @@ def test_the_clocks_of_the_cluster_are_set_over_http_and_clients_hear_of_it(clus
 
 @pytest.mark.slow
 @pytest.mark.parametrize("text", ["tomorrow", "2031-12-24T18:00:00", 5])
-def test_clocks_are_set_to_an_instant_and_to_nothing_else(cluster, text):
+def test_clock_rejects_anything_but_timestamp_with_zone(cluster, text):
     with pytest.raises(urllib.error.HTTPError, match="400") as refused:
         urllib.request.urlopen(set_clock(cluster, text), timeout=30)
     with refused.value as answer:
         assert "must be an instant with its zone" in json.load(answer)["message"]
 
 
-def test_the_kubeconfig_is_for_its_owner_alone(cluster, tmp_path):
+def test_kubeconfig_is_readable_only_by_owner(cluster, tmp_path):
     found = cluster.write_kubeconfig(tmp_path / "new" / "kubeconfig")
     assert found.stat().st_mode & 0o077 == 0
     assert cluster.url in found.read_text()
 
 
-def test_a_port_in_use_is_a_clear_error_and_leaves_nothing_running():
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        taken.listen()
-        port = taken.getsockname()[1]
+def test_start_fails_when_port_is_in_use():
+    with socket.socket() as occupied:
+        occupied.bind(("127.0.0.1", 0))
+        occupied.listen()
+        port = occupied.getsockname()[1]
         hosted = HostedControlPlane(ControlPlaneOptions(port=port))
         with pytest.raises(OSError, match=r"(?i)address already in use"):
             hosted.start()
@@ -101,7 +101,7 @@ class Process:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_the_command_serves_until_it_is_told_to_end(tmp_path, number):
+def test_command_serves_until_signalled(tmp_path, number):
     process = Process(tmp_path, "--nodes", "1", "--speed", "20")
     try:
         lines = process.lines()
@@ -126,7 +126,7 @@ def test_the_command_serves_until_it_is_told_to_end(tmp_path, number):
         (["--attach", "bad.yaml"], "bad.yaml: not a kubeconfig"),
     ],
 )
-def test_bad_options_end_the_command_with_one_clear_line(tmp_path, arguments, message):
+def test_invalid_option_exits_with_one_line_error(tmp_path, arguments, message):
     Path(tmp_path, "bad.yaml").write_text("- a list\n")
     process = Process(tmp_path, *arguments)
     _, err = process.process.communicate(timeout=60)
@@ -136,7 +136,7 @@ def test_bad_options_end_the_command_with_one_clear_line(tmp_path, arguments, me
 
 
 @pytest.mark.slow
-def test_the_help_says_what_the_sandbox_is_not():
+def test_help_describes_limitations():
     command = [sys.executable, "-m", "kube_sandbox", "--help"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
     assert "What it is not" in done.stdout

@@ -1,4 +1,4 @@
-"""Restarts of the process, many watches."""
+"""Tests of API server persistence across restarts and of many concurrent watches."""
 
 import asyncio
 import json
@@ -14,7 +14,7 @@ from kube_sandbox.testing import running_api_server
 
 
 class Process:
-    """`python -m kube_sandbox.apiserver` with a data directory."""
+    """A `python -m kube_sandbox.apiserver` subprocess with a data directory."""
 
     def __init__(self, folder):
         self._process = subprocess.Popen(
@@ -39,7 +39,7 @@ class Process:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGKILL])
-def test_a_restart_keeps_objects_definitions_and_revisions(tmp_path, signum):
+def test_restart_keeps_objects_crds_and_resource_versions(tmp_path, signum):
     maps = "/api/v1/namespaces/default/configmaps"
     first = Process(tmp_path)
     try:
@@ -71,11 +71,11 @@ def test_a_restart_keeps_objects_definitions_and_revisions(tmp_path, signum):
         second.end(signal.SIGTERM)
 
 
-def test_two_hundred_watchers_miss_none_of_three_hundred_events_and_a_thousand_idle_ones_do_not_matter():
+def test_active_watchers_get_all_events_despite_many_idle_watchers():
     with running_api_server() as server:
         maps, events = "/api/v1/namespaces/default/configmaps", 300
 
-        async def story():
+        async def scenario():
             client = server.server.local()
 
             async def idle():
@@ -110,6 +110,6 @@ def test_two_hundred_watchers_miss_none_of_three_hundred_events_and_a_thousand_i
             await asyncio.gather(*idlers, return_exceptions=True)
             return seen, expected, open_watches
 
-        seen, expected, open_watches = server.call(story())
+        seen, expected, open_watches = server.call(scenario())
         assert all(names == expected for names in seen)
         assert open_watches == 1000

@@ -1,4 +1,4 @@
-"""The pytest plugin as others have it: in a project of theirs, on each control plane that they may name."""
+"""Tests of the pytest plugin as used from another project."""
 
 import re
 import subprocess
@@ -15,7 +15,7 @@ from kube_sandbox.testing.backends import ASSETS_ENV, KUBECONFIG_ENV, existing_c
 from kube_sandbox.testing.hosted import HostedControlPlane
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.timeout(300)  # each begins a session of its own
+pytestmark = pytest.mark.timeout(300)  # Most tests start a nested pytest session.
 ROOT = Path(__file__).parents[3]
 PAGES = [ROOT / "docs" / "test-your-own-operator.md", ROOT / "sandbox" / "README.md"]
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
@@ -23,22 +23,22 @@ BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 
 @pytest.fixture
 def project(pytester, monkeypatch):
-    """An empty project; its tests run on the embedded control plane unless a test says otherwise."""
+    """Return an empty project that uses the embedded control plane by default."""
     monkeypatch.delenv(ASSETS_ENV, raising=False)
     monkeypatch.delenv(KUBECONFIG_ENV, raising=False)
     return pytester
 
 
 @pytest.fixture
-def somebodys_cluster(tmp_path):
-    """The kubeconfig of a cluster that runs already, with controllers of its own."""
+def existing_cluster(tmp_path):
+    """Start a cluster with its own controllers and return its kubeconfig."""
     simulators = SimulatorOptions(host_node=False)
     options = ControlPlaneOptions(server=ApiServerOptions(rbac=True), simulators=simulators)
     with HostedControlPlane(options) as running:
         yield running.write_kubeconfig(tmp_path / "kubeconfig")
 
 
-def test_a_session_that_does_not_use_it_loads_nothing_of_the_control_plane():
+def test_importing_plugin_does_not_import_control_plane():
     report = (
         "import sys, pytest; before = set(sys.modules); import kube_sandbox.pytest_plugin; "
         "print(*sorted(set(sys.modules) - before))"
@@ -48,7 +48,7 @@ def test_a_session_that_does_not_use_it_loads_nothing_of_the_control_plane():
 
 
 @pytest.mark.slow
-def test_what_the_pages_show_works_in_any_order_on_several_workers_and_without_a_warning(project):
+def test_documented_examples_pass_in_parallel_without_warnings(project):
     blocks = [block for page in PAGES for block in BLOCK.findall(page.read_text(encoding="utf-8"))]
     project.makepyfile(**{f"test_{number}": block for number, block in enumerate(blocks)})
     result = project.runpytest_subprocess("-W", "error", "-n", "2", "--strict-markers")
@@ -56,7 +56,7 @@ def test_what_the_pages_show_works_in_any_order_on_several_workers_and_without_a
 
 
 @pytest.mark.slow
-def test_a_fault_that_never_struck_fails_its_test(project):
+def test_fault_that_never_fires_fails_the_test(project):
     project.makepyfile(
         """
         from kube_sandbox.apiserver import Fault
@@ -71,7 +71,7 @@ def test_a_fault_that_never_struck_fails_its_test(project):
 
 
 @pytest.mark.slow
-def test_what_needs_a_newer_kubernetes_is_skipped_before_anything_of_it_is_set_up(project):
+def test_kubernetes_since_skips_before_fixture_setup(project):
     project.makepyfile(
         """
         import pytest
@@ -96,7 +96,7 @@ def test_what_needs_a_newer_kubernetes_is_skipped_before_anything_of_it_is_set_u
     result.stdout.fnmatch_lines(["kubernetes_since got (1.3,): give*", "*from Kubernetes 1.37 on, and this is 1.36"])
 
 
-def test_what_a_test_breaks_does_not_hinder_its_end(control_plane, faults):
+def test_active_fault_does_not_block_namespace_cleanup(control_plane, faults):
     with control_plane.namespace() as name:
         broken = faults.add(Fault(kind="error", code=503))
         with pytest.raises(ApiStatusError, match="injected fault"):
@@ -106,7 +106,7 @@ def test_what_a_test_breaks_does_not_hinder_its_end(control_plane, faults):
     assert broken.hits == 1
 
 
-def test_more_writes_than_the_log_keeps_are_told_and_not_passed_over():
+def test_write_log_overflow_raises_error():
     maps = "/api/v1/namespaces/default/configmaps"
     with running_api_server(options=ApiServerOptions(write_log_size=2)) as server:
         server.client().create(maps, {"metadata": {"name": "before"}})
@@ -120,9 +120,7 @@ def test_more_writes_than_the_log_keeps_are_told_and_not_passed_over():
 
 
 @pytest.mark.slow
-def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_error(
-    project, somebodys_cluster, monkeypatch
-):
+def test_existing_cluster_is_cleaned_up_and_embedded_only_fixtures_fail(project, existing_cluster, monkeypatch):
     project.makepyfile(
         """
         def test_anywhere(cluster, namespace):
@@ -150,11 +148,11 @@ def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_e
             pass
         """
     )
-    monkeypatch.setenv(KUBECONFIG_ENV, str(somebodys_cluster))
+    monkeypatch.setenv(KUBECONFIG_ENV, str(existing_cluster))
     result = project.runpytest_subprocess()
     result.assert_outcomes(passed=1, errors=3)
     result.stdout.fnmatch_lines(["*need the embedded control plane, but this is a running cluster*any_control_plane"])
-    with existing_control_plane(somebodys_cluster) as plane:
+    with existing_control_plane(existing_cluster) as plane:
         names = [item["metadata"]["name"] for item in plane.client.list("/api/v1/namespaces")["items"]]
     assert not [name for name in names if name.startswith("test-")]
 
@@ -162,18 +160,18 @@ def test_on_a_running_cluster_tests_leave_nothing_and_what_cannot_be_had_is_an_e
     elsewhere.stdout.fnmatch_lines(["1/4 tests collected (3 deselected)*"])
 
 
-def test_a_namespace_that_a_running_cluster_does_not_let_go_is_told_with_its_reason(somebodys_cluster):
-    with existing_control_plane(somebodys_cluster) as plane:
+def test_stuck_namespace_on_existing_cluster_is_reported_with_reason(existing_cluster):
+    with existing_control_plane(existing_cluster) as plane:
         with plane.namespace() as name:
             maps = f"/api/v1/namespaces/{name}/configmaps"
             plane.client.create(maps, {"metadata": {"name": "held", "finalizers": ["example.dev/ended"]}})
 
-        def told():
+        def reports_finalizer():
             with pytest.raises(RuntimeError, match=f"namespace {name} of a test is not gone") as refused:
                 plane.wait_for_namespace_deletion(timeout=0)
             return "example.dev/ended in 1 resource instances" in str(refused.value)
 
-        plane.eventually(told, "the cluster said what holds it")
+        plane.eventually(reports_finalizer, "the cluster said what holds it")
         plane.client.patch(f"{maps}/held", {"metadata": {"finalizers": None}})
 
 
@@ -189,7 +187,7 @@ def test_a_namespace_that_a_running_cluster_does_not_let_go_is_told_with_its_rea
     ],
     ids=["no binaries", "no file", "two at once"],
 )
-def test_a_control_plane_that_cannot_be_had_is_told_in_a_line(project, monkeypatch, environment, said):
+def test_unavailable_control_plane_gives_one_line_error(project, monkeypatch, environment, said):
     project.makepyfile("def test_it(namespace): pass")
     for name, value in environment.items():
         monkeypatch.setenv(name, value)

@@ -1,4 +1,4 @@
-"""The write log: who wrote what, in tests."""
+"""Test of the embedded API server's write log."""
 
 
 def test_writes_are_recorded_with_their_writer_and_fields(server):

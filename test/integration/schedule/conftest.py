@@ -4,6 +4,6 @@ from capi.backend_harness import CapiBackendHarness
 
 @pytest.fixture(params=["v1beta1", "v1beta2"])
 def world(request):
-    """A cluster with Cluster API, once in each version of its kinds."""
+    """Provide a cluster with simulated Cluster API, once per API version."""
     with CapiBackendHarness(request.param) as made:
         yield made

@@ -1,4 +1,4 @@
-"""The Cluster that machines belong to is deleted, or not there yet, while their window is open."""
+"""Tests of an open schedule window when the Cluster object is missing or being deleted."""
 
 import pytest
 from capi.backend_harness import capi_cluster_body
@@ -6,7 +6,7 @@ from capi.backend_harness import capi_cluster_body
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-54")
-def test_a_cluster_that_is_deleted_in_an_open_window_goes_and_comes_back_with_its_machine(world):
+def test_machine_is_removed_with_cluster_and_recreated_with_it(world):
     kinds = world.capi.kinds
     world.define()
     world.ready()
@@ -22,7 +22,7 @@ def test_a_cluster_that_is_deleted_in_an_open_window_goes_and_comes_back_with_it
     world.ready()
 
 
-def test_a_machine_waits_for_its_cluster_and_leaves_no_part_behind_without_one(world):
+def test_nothing_is_created_while_cluster_is_missing(world):
     kinds = world.capi.kinds
     world.delete_object(kinds.cluster, "home")
     world.until("no Cluster", lambda: world.raw(kinds.cluster, "home") is None)

@@ -1,6 +1,6 @@
-"""The manager is killed after each write of a story, before it hears the reply.
+"""Crash tests that kill the manager after each write, before it receives the response.
 
-To be killed before a write leaves the same behind as to be killed after the one before.
+A crash before a write leaves the same state as a crash after the previous write, so both are covered.
 """
 
 import pytest
@@ -9,15 +9,15 @@ from capi.backend_harness import CapiBackendHarness
 TAINT = {"key": "example.com/night", "value": "yes", "effect": "NoSchedule"}
 
 
-def serve(world):
+def start_machine(world):
     world.define({"bootSeconds": 1, "stopSeconds": 1}, nodeTaints=[TAINT])
     world.until("tainted", lambda: world.reported("NodeTainted")[0] == "Applied")
     world.pod("work")
     world.run(5)
 
 
-def ends_with_its_window(world):
-    serve(world)
+def close_window(world):
+    start_machine(world)
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
     world.run(60)
@@ -25,23 +25,23 @@ def ends_with_its_window(world):
     assert (status.machine_ref, status.bootstrap_ref, status.infrastructure_ref, status.node_ref) == (None,) * 4
 
 
-def ends_with_its_scheduled_machine(world):
-    serve(world)
+def delete_scheduled_machine(world):
+    start_machine(world)
     world.delete()
     world.until("gone", lambda: world.read() is None)
 
 
-def ends_by_the_kill_switch(world):
-    serve(world)
+def set_kill_switch(world):
+    start_machine(world)
     world.edit(killSwitch=True)
     world.until("gone", lambda: not world.capi_objects)
 
 
-def run(story, dies=None):
-    """Live the story, in which the manager dies after its write of that number; how many it sent."""
+def run(scenario, dies=None):
+    """Run the scenario, crashing after write number `dies`. Return the number of writes sent."""
     with CapiBackendHarness() as world:
         world.crash_after_write = dies
-        story(world)
+        scenario(world)
         assert world.capi_objects == []
         assert world.node() is None
         assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"]
@@ -52,9 +52,9 @@ def run(story, dies=None):
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("story", [ends_with_its_window, ends_with_its_scheduled_machine, ends_by_the_kill_switch])
+@pytest.mark.parametrize("story", [close_window, delete_scheduled_machine, set_kill_switch])
 @pytest.mark.matrix
-def test_a_crash_at_any_write_changes_nothing_of_the_end_and_makes_nothing_twice(story):
+def test_crash_at_any_write_converges_without_duplicates(story):
     sent = run(story)
     assert sent > 10
     for number in range(1, sent + 1):
@@ -65,8 +65,8 @@ def test_a_crash_at_any_write_changes_nothing_of_the_end_and_makes_nothing_twice
 
 
 @pytest.mark.timeout(300)
-def test_a_spec_that_names_other_kinds_after_a_crash_leaves_no_part_behind():
-    """The crash comes at any write up to the Machine's; then the spec is edited, and the window closes."""
+def test_changing_kinds_after_crash_leaks_no_objects():
+    """Crash at each write up to the Machine's creation, then edit the spec and close the window."""
     for number in range(1, 6):
         with CapiBackendHarness() as world:
             world.crash_after_write = number

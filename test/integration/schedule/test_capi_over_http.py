@@ -1,4 +1,4 @@
-"""Cluster API under a whole manager, with threads and true time, on whatever control plane the session has."""
+"""Test of the Cluster API backend with a full manager, threads and real time."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -24,8 +24,8 @@ pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
 
 
 @pytest.fixture(autouse=True)
-def quick_looks(monkeypatch):
-    """No event tells of a Machine, and here the pause between two looks is true time."""
+def fast_polling(monkeypatch):
+    """Shorten the poll interval, because Machines are not watched and this test runs in real time."""
     for module in (capi, delete):
         monkeypatch.setattr(module, "POLL", timedelta(seconds=0.5))
 
@@ -38,8 +38,8 @@ def client(control_plane):
 
 
 @pytest.mark.requirement("SCHEDULE-51")
-def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(control_plane, namespace, client):
-    """Its node is the cluster's own, so it has the namespace's name, which nobody else has."""
+def test_machine_follows_window_reclaim_and_deletion(control_plane, namespace, client):
+    """Nodes are cluster-scoped, so the machine is named after the unique test namespace."""
     control_plane.install_crds(CRDS)
     capi = ClusterApi("v1beta2")
 
@@ -52,7 +52,7 @@ def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(con
     def gone():
         return control_plane.client.request("GET", path).status == 404
 
-    def serves():
+    def ready_status():
         status = client.get(ScheduledMachine, namespace, namespace).status
         return any(entry.reason == "MachineReady" for entry in status.conditions) and status
 
@@ -69,19 +69,19 @@ def test_a_machine_comes_with_its_window_and_goes_with_its_scheduled_machine(con
         cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **capi_cluster_body(capi.kinds)}
         control_plane.client.create(resources.path(capi.kinds.cluster, namespace), cluster)
         client.create_json(ScheduledMachine, scheduled_machine_body(namespace, capi.kinds.version), namespace)
-        status = control_plane.eventually(serves, "it serves")
+        status = control_plane.eventually(ready_status, "it serves")
         assert status.provider_id == node(namespace).spec.provider_id
         asked = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}
         client.patch(CoreNode, namespace, None, MergePatch(asked))
         reaches("Disabled")
         assert node(namespace) is None
         schedule(enabled=True)
-        control_plane.eventually(serves, "it has returned")
+        control_plane.eventually(ready_status, "it has returned")
         schedule(exceptions=[{"from": "2000-01-01", "to": "2200-01-01"}])
         reaches("Inactive")
         assert node(namespace) is None
         schedule(exceptions=None)
-        control_plane.eventually(serves, "its next window")
+        control_plane.eventually(ready_status, "its next window")
         path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{namespace}/scheduledmachines/{namespace}"
         control_plane.client.delete(path)
         control_plane.eventually(gone, "gone")

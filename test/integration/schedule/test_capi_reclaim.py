@@ -1,4 +1,4 @@
-"""A machine of Cluster API that its owner takes back: in which order it leaves, and how it returns."""
+"""Tests of reclaiming a Cluster API machine and returning it to the cluster."""
 
 from datetime import timedelta
 
@@ -12,7 +12,7 @@ from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 
 
-def ask(world, at="2031-01-01T00:00:00Z", node="web"):
+def request_reclaim(world, at="2031-01-01T00:00:00Z", node="web"):
     marks = {
         names.ANNOTATION_RECLAIM_REQUESTED: "true",
         names.ANNOTATION_RECLAIM_REASON: "process-match: java",
@@ -22,20 +22,20 @@ def ask(world, at="2031-01-01T00:00:00Z", node="web"):
     world.sm.wake()
 
 
-def handled(world):
+def is_reclaim_handled(world):
     taken = world.read().status.reclaim
     return taken is not None and taken.handled_at is not None
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-17")
-def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(world):
+def test_reclaim_deletes_pods_then_disables_schedule_then_deletes_machine(world):
     world.define(killIfCommands=["java"])
     world.ready()
     world.pod("a", app="a")
     world.create_pdb("never", app="a")
-    ask(world)
-    world.until("handled", lambda: handled(world), within=120)
+    request_reclaim(world)
+    world.until("handled", lambda: is_reclaim_handled(world), within=120)
     assert not world.read().spec.schedule.enabled
     assert world.capi_objects == []
     written = [f"{write.verb} {write.resource}{'/status' if write.subresource else ''}" for write in world.log()]
@@ -48,21 +48,21 @@ def test_its_pods_go_its_schedule_is_switched_off_and_then_its_machine_goes(worl
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-41")
-def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world):
+def test_reenabled_schedule_returns_machine_with_growing_delay(world):
     world.define()
     world.ready()
     waits = []
     for number in range(3):
-        ask(world, f"2026-03-04T10:0{number}:00Z")
-        world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
+        request_reclaim(world, f"2026-03-04T10:0{number}:00Z")
+        world.until("handled", lambda: is_reclaim_handled(world) and not world.capi_objects, within=300)
         world.edit(schedule={"enabled": True})
         waits.append(world.until("back", lambda: "machine" in world.capi_objects, within=600))
         world.ready()
     assert waits[0] < 30
     assert waits[0] < waits[1] < waits[2]
-    ask(world, "2026-03-04T10:03:00Z")
-    world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
-    world.annotate(**{ANNOTATION_RECLAIM_DISABLED: None})  # a person who does not want to wait
+    request_reclaim(world, "2026-03-04T10:03:00Z")
+    world.until("handled", lambda: is_reclaim_handled(world) and not world.capi_objects, within=300)
+    world.annotate(**{ANNOTATION_RECLAIM_DISABLED: None})  # Removing the annotation skips the return delay.
     world.edit(schedule={"enabled": True})
     assert world.until("back", lambda: "machine" in world.capi_objects, within=600) < 30
 
@@ -70,13 +70,13 @@ def test_it_returns_when_its_schedule_is_enabled_again_and_later_each_time(world
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-25")
 @pytest.mark.parametrize("write", range(1, 14))
-def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, write):
+def test_reclaim_completes_after_crash_at_any_write(world, write):
     world.define()
     world.ready()
     world.pod("a")
     world.crash_after_write = world.write_count + write
-    ask(world)
-    world.until("handled", lambda: handled(world), within=300)
+    request_reclaim(world)
+    world.until("handled", lambda: is_reclaim_handled(world), within=300)
     assert not world.read().spec.schedule.enabled
     assert world.capi_objects == []
 
@@ -84,11 +84,11 @@ def test_a_manager_that_dies_after_any_write_of_it_leaves_no_half_of_it(world, w
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-53")
 @pytest.mark.parametrize("write", range(1, 6))
-def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):
+def test_return_is_counted_once_despite_crash(world, write):
     world.define()
     world.ready()
-    ask(world)
-    world.until("handled", lambda: handled(world) and not world.capi_objects, within=300)
+    request_reclaim(world)
+    world.until("handled", lambda: is_reclaim_handled(world) and not world.capi_objects, within=300)
     world.crash_after_write = world.write_count + write
     world.edit(schedule={"enabled": True})
     world.until("back", lambda: "machine" in world.capi_objects, within=600)
@@ -98,7 +98,7 @@ def test_a_return_in_which_the_manager_dies_is_counted_once(world, write):
 
 
 @pytest.mark.requirement("FIELD-181")
-def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
+def test_forged_node_ref_cannot_reclaim_another_node(world):
     world.define(killIfCommands=["java"])
     world.ready()
     world.client.create_json(CoreNode, {"metadata": {"name": "other"}, "spec": {}}, None)
@@ -106,7 +106,7 @@ def test_a_status_that_names_somebody_elses_node_gives_no_hold_on_it(world):
     forged = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "other"}}}
     for number in range(5):
         world.client.patch(ScheduledMachine, "web", NAMESPACE, MergePatch(forged), subresource="status")
-        ask(world, f"2026-03-04T10:0{number}:00Z", node="other")
+        request_reclaim(world, f"2026-03-04T10:0{number}:00Z", node="other")
         world.run(5)
     assert not world.node("other").spec.unschedulable
     assert world.raw(resources.PODS, "theirs") is not None
@@ -119,9 +119,9 @@ def test_second_return_after_a_reclaim_waits_one_minute(world, late):
     world.define({"bootSeconds": 1, "stopSeconds": 1})
     for minute in range(2):
         world.ready()
-        ask(world, f"2026-03-04T10:0{minute}:00Z")
+        request_reclaim(world, f"2026-03-04T10:0{minute}:00Z")
         world.run(0)
-        world.until("handled", lambda: handled(world), within=60)
+        world.until("handled", lambda: is_reclaim_handled(world), within=60)
         assert world.capi_objects == []
         world.edit(schedule={"enabled": True})
         world.run(0)

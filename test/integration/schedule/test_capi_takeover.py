@@ -1,24 +1,24 @@
-"""What finos/5-spot left behind."""
+"""Test of adopting objects that finos/5-spot created."""
 
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
 
 
-def named(world, kind):
-    """A reference as a Machine has it."""
+def object_ref(world, kind):
+    """Build an object reference in the format that a Machine uses."""
     where = {"apiVersion": kind.api_version} if world.capi.kinds.is_v1beta1 else {"apiGroup": kind.group}
     return {**where, "kind": kind.kind, "name": "web"}
 
 
 @pytest.mark.requirement("SCHEDULE-30")
-def test_what_finos_5_spot_made_is_taken_over_and_removed_like_our_own(world):
-    """Its Machine is owned and unmarked; the parts have a label alone until Cluster API gives them to the Machine."""
+def test_five_spot_objects_are_adopted_and_later_deleted(world):
+    """finos/5-spot sets an owner reference on the Machine, only labels on the other objects, and no annotation."""
     made = world.define()
     world.sm = None
     labels = {LABEL_SCHEDULED_MACHINE: "web", "cluster.x-k8s.io/cluster-name": "home"}
     kinds = world.capi.kinds
-    bootstrap, chassis = (named(world, kind) for kind in (kinds.bootstrap, kinds.chassis))
+    bootstrap, chassis = (object_ref(world, kind) for kind in (kinds.bootstrap, kinds.chassis))
     for kind in (kinds.bootstrap, kinds.chassis):
         world.create(kind, {"metadata": {"name": "web", "labels": labels}, "spec": {}})
     owner = made.owner_reference(controller=True, block_owner_deletion=True).to_json()

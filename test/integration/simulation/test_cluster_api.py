@@ -1,4 +1,4 @@
-"""Cluster API as it is played: how a Machine's deletion can be held up, and what ends that."""
+"""Tests of what blocks and unblocks Machine deletion in the Cluster API simulator."""
 
 import pytest
 from capi.backend_harness import CapiBackendHarness, capi_cluster_body
@@ -16,8 +16,8 @@ def world(request):
         yield made
 
 
-def machine(world, **seconds):
-    """A Machine that serves; its timeouts by their names, in seconds."""
+def create_machine(world, **seconds):
+    """Create a Machine with the given timeouts in seconds and wait until it has a node."""
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis):
         world.create(kind, {"metadata": {"name": "web"}, "spec": {}})
@@ -35,7 +35,7 @@ def machine(world, **seconds):
     world.until("it has a node", lambda: (world.machine.get("status") or {}).get("nodeRef"))
 
 
-def keep_a_pod(world):
+def create_protected_pod(world):
     world.pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
@@ -50,13 +50,13 @@ def attach_a_volume(world):
 @pytest.mark.parametrize(
     ("hold", "limit", "mark"),
     [
-        (keep_a_pod, "nodeDrainTimeout", SKIP_DRAIN),
+        (create_protected_pod, "nodeDrainTimeout", SKIP_DRAIN),
         (attach_a_volume, "nodeVolumeDetachTimeout", SKIP_DETACH),
     ],
 )
-def test_without_a_limit_a_deletion_is_held_up_until_a_mark_says_not_to_wait(world, hold, limit, mark):
-    """0 is no limit."""
-    machine(world, **{limit: 0})
+def test_deletion_without_timeout_blocks_until_skip_annotation_is_set(world, hold, limit, mark):
+    """A timeout of 0 means no timeout."""
+    create_machine(world, **{limit: 0})
     hold(world)
     world.delete_object(world.capi.kinds.machine)
     world.run(HOUR)
@@ -68,10 +68,10 @@ def test_without_a_limit_a_deletion_is_held_up_until_a_mark_says_not_to_wait(wor
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("hold", "limit"), [(keep_a_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")]
+    ("hold", "limit"), [(create_protected_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")]
 )
-def test_a_limit_ends_the_wait(world, hold, limit):
-    machine(world, **{limit: 300})
+def test_timeout_unblocks_deletion(world, hold, limit):
+    create_machine(world, **{limit: 300})
     hold(world)
     world.delete_object(world.capi.kinds.machine)
     took = world.until("gone", lambda: not world.capi_objects)
@@ -79,8 +79,8 @@ def test_a_limit_ends_the_wait(world, hold, limit):
 
 
 @pytest.mark.slow
-def test_nothing_is_done_for_a_machine_without_its_cluster_nor_while_that_is_paused(world):
-    machine(world)
+def test_machine_is_not_reconciled_while_cluster_is_paused_or_missing(world):
+    create_machine(world)
     kinds = world.capi.kinds
     world.patch(kinds.cluster, "home", {"spec": {"paused": True}})
     world.delete_object(kinds.machine)
@@ -89,7 +89,7 @@ def test_nothing_is_done_for_a_machine_without_its_cluster_nor_while_that_is_pau
     world.delete_object(kinds.cluster, "home")
     world.run(HOUR)
     assert world.capi_objects == ["machine", "bootstrap", "chassis"]
-    world.patch(kinds.cluster, "home", {"metadata": {"finalizers": None}})  # a hand has no patience
+    world.patch(kinds.cluster, "home", {"metadata": {"finalizers": None}})  # Force-delete the Cluster.
     assert world.raw(kinds.cluster, "home") is None
     world.run(HOUR)
     assert world.capi_objects == ["machine", "bootstrap", "chassis"]
@@ -97,9 +97,9 @@ def test_nothing_is_done_for_a_machine_without_its_cluster_nor_while_that_is_pau
     world.until("gone", lambda: not world.capi_objects, within=60)
 
 
-def test_a_node_is_left_alone_where_the_cluster_names_no_control_plane(world):
-    machine(world)
-    keep_a_pod(world)
+def test_node_is_untouched_when_cluster_has_no_control_plane_ref(world):
+    create_machine(world)
+    create_protected_pod(world)
     kinds = world.capi.kinds
     world.patch(kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
     world.delete_object(kinds.machine)
@@ -108,7 +108,7 @@ def test_a_node_is_left_alone_where_the_cluster_names_no_control_plane(world):
     assert world.raw(resources.PODS, "kept") is not None
 
 
-def test_a_failure_of_the_provider_is_told_as_cluster_api_tells_it():
+def test_provider_failure_is_reported_in_cluster_api_format():
     with CapiBackendHarness("v1beta2") as world:
         world.define({"fault": "Fails"})
         world.until("told", lambda: ((world.machine or {}).get("status") or {}).get("deprecated"))

@@ -1,4 +1,4 @@
-"""Machines as a person meets them: over HTTP, in real time made fast."""
+"""Tests of the simulated machines' HTTP API and power command, in accelerated real time."""
 
 import asyncio
 import json
@@ -55,11 +55,11 @@ def power(room, *arguments, **environment):
 
 
 def ready(cluster, name):
-    return shows_ready(cluster.client().get(path(NODES, name=name)))
+    return is_ready(cluster.client().get(path(NODES, name=name)))
 
 
 @pytest.mark.slow
-def test_a_machine_is_turned_on_over_http_and_becomes_a_node(cluster, room):
+def test_machine_powered_on_over_http_becomes_ready_node(cluster, room):
     status, text = http("POST", f"{room.url}/machines/m1/power", {"command": "on", "sender": "me"})
     assert (status, json.loads(text)) == (200, {"machine": "m1", "result": "accepted"})
     cluster.eventually(lambda: ready(cluster, "m1"), "the node is ready")
@@ -72,7 +72,7 @@ def test_a_machine_is_turned_on_over_http_and_becomes_a_node(cluster, room):
     assert (entry["machine"], entry["command"], entry["sender"], entry["result"]) == ("m1", "on", "me", "accepted")
 
 
-def test_machines_are_programmed_over_http(cluster, room):
+def test_behaviour_and_events_can_be_set_over_http(cluster, room):
     url = f"{room.url}/machines/m1"
     status, text = http("PATCH", f"{url}/behaviour", {"boot_seconds": 0.1, "dead": True})
     assert status == 200
@@ -99,14 +99,14 @@ def test_a_machine_can_be_added_while_the_cluster_runs(cluster, room):
     assert (status, json.loads(text)["error"]) == (400, "machine.name: every machine needs a name")
 
 
-def test_a_slow_management_endpoint_answers_late_but_has_done_it(cluster, room):
+def test_slow_bmc_executes_command_before_responding(cluster, room):
     http("PATCH", f"{room.url}/machines/m1/behaviour", {"reply_delay": 600})
     with pytest.raises(TimeoutError):
-        send_with_patience(f"{room.url}/machines/m1/power", 0.3)
+        power_on_with_timeout(f"{room.url}/machines/m1/power", 0.3)
     assert [entry.result for entry in cluster.call(lambda _: room.ledger.entries())] == ["accepted"]
 
 
-def send_with_patience(url, seconds):
+def power_on_with_timeout(url, seconds):
     body = json.dumps({"command": "on", "sender": "me"}).encode()
     request = urllib.request.Request(url, body, {"Content-Type": "application/json"}, method="POST")
     with urllib.request.urlopen(request, timeout=seconds):
@@ -115,7 +115,7 @@ def send_with_patience(url, seconds):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("controllers", [True, False])
-def test_the_simulators_run_against_a_server_that_they_only_know_by_kubeconfig(tmp_path, controllers):
+def test_simulators_attach_to_server_through_kubeconfig(tmp_path, controllers):
     with running_api_server() as server:
         kubeconfig = read_kubeconfig(server.kubeconfig)
         options = SimulatorOptions(
@@ -124,25 +124,27 @@ def test_the_simulators_run_against_a_server_that_they_only_know_by_kubeconfig(t
             controllers=controllers,
         )
 
-        async def story():
+        async def scenario():
             client = HttpClient.from_kubeconfig(kubeconfig)
             async with asyncio.timeout(60), client, AttachedSimulators(kubeconfig, options):
-                await seen(client, path(NODES), lambda node: node["metadata"]["name"] == "m1" and shows_ready(node))
+                await wait_for_object(
+                    client, path(NODES), lambda node: node["metadata"]["name"] == "m1" and is_ready(node)
+                )
                 if controllers:
                     await client.create(path(JOBS, "default"), simple_job())
-                    await seen(client, path(JOBS), lambda job: job["status"].get("succeeded") == 1)
+                    await wait_for_object(client, path(JOBS), lambda job: job["status"].get("succeeded") == 1)
 
-        asyncio.run(story())
+        asyncio.run(scenario())
 
 
-async def seen(client, collection, check):
-    """Follow a collection until one of its objects passes a check."""
+async def wait_for_object(client, collection, check):
+    """Watch a collection until an object passes the check."""
     async for event in client.watch(collection):
         if check(event["object"]):
             return
 
 
-def shows_ready(node):
+def is_ready(node):
     conditions = node["status"].get("conditions", [])
     return any(item["type"] == "Ready" and item["status"] == "True" for item in conditions)
 
@@ -178,13 +180,13 @@ def simple_job():
         ("POST", "/machines/m1/power", b"x" * 100_000, 413, "Too Large"),
     ],
 )
-def test_bad_requests_to_the_machines_get_one_clear_answer(cluster, room, method, where, body, status, message):
+def test_invalid_request_returns_clear_error(cluster, room, method, where, body, status, message):
     found, text = http(method, room.url + where, body)
     assert found == status
     assert message in json.loads(text)["error"]
 
 
-def test_the_power_command_tells_what_happened(cluster, room):
+def test_power_command_prints_result_and_records_sender(cluster, room):
     done = power(room, "on", "m1", JOB_NAME="m1-startup")
     assert (done.returncode, done.stdout) == (0, "power on m1: accepted\n")
     again = power(room, "on", "m1", POD_NAME="pod-1")
@@ -213,7 +215,7 @@ def test_the_power_command_fails_with_a_reason(cluster, room, arguments, environ
     assert "Traceback" not in done.stderr
 
 
-def test_a_port_in_use_is_a_clear_error_and_leaves_nothing_running():
+def test_start_fails_when_port_is_in_use():
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()

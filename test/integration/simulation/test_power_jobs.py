@@ -1,4 +1,4 @@
-"""Jobs that switch machines, and Jobs that run on them, on a manual clock."""
+"""Tests of Jobs that power simulated machines on or off, or that run on them."""
 
 from dataclasses import replace
 
@@ -14,12 +14,12 @@ from kube_sandbox.testing.world import run_scenario
 ON = ["python", "-m", "homelab_simulation.power", "on", "m1"]
 
 
-def run(story, *machines):
-    run_scenario(story, MachineWorld(*machines))
+def run(scenario, *machines):
+    run_scenario(scenario, MachineWorld(*machines))
 
 
-def test_a_job_powers_a_machine_and_stands_in_the_ledger_as_the_sender():
-    async def story(world):
+def test_job_powers_on_machine_and_is_recorded_as_sender():
+    async def scenario(world):
         await world.create(JOBS, job_body(ON, name="m1-startup"))
         found = await wait_for_job(world, "m1-startup")
         assert "Complete" in true_conditions(found), await pod_logs(world)
@@ -28,16 +28,16 @@ def test_a_job_powers_a_machine_and_stands_in_the_ledger_as_the_sender():
         ]
         assert await pod_logs(world) == "power on m1: accepted\n"
 
-    run(story, MachineSpec("m1"))
+    run(scenario, MachineSpec("m1"))
 
 
-def test_a_job_fails_when_the_firmware_refuses():
-    async def story(world):
+def test_job_fails_when_firmware_rejects_command():
+    async def scenario(world):
         await world.create(JOBS, job_body(ON))
         assert "Failed" in true_conditions(await wait_for_job(world))
         assert await pod_logs(world) == 'power on m1: machine "m1" did not confirm "on"\n'
 
-    run(story, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.REFUSE)))
+    run(scenario, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.REFUSE)))
 
 
 FAULTS = {
@@ -46,15 +46,15 @@ FAULTS = {
     "writes conflict": Fault(kind="conflict", probability=0.3, count=60),
     "replies are lost": Fault(kind="drop-reply", probability=0.2, count=60),
     "the server is overloaded": Fault(kind="too-many-requests", probability=0.3, count=60),
-    "the server is ill": Fault(kind="error", code=503, probability=0.3, count=60),
+    "the server returns 503": Fault(kind="error", code=503, probability=0.3, count=60),
     "events come twice": Fault(kind="duplicate-event"),
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("title", FAULTS)
-def test_one_job_is_one_pod_and_one_power_command_although(title):
-    async def story(world):
+def test_job_sends_one_power_command_despite_api_faults(title):
+    async def scenario(world):
         await world.advance(5)
         await world.create(JOBS, job_body(ON, suspend=True))
         world.plane.server.faults.add(replace(FAULTS[title], user="system:[kns]*"))
@@ -67,13 +67,13 @@ def test_one_job_is_one_pod_and_one_power_command_although(title):
         assert len(pods) == 1
         assert [entry.sender for entry in world.ledger.entries()] == ["j"]
 
-    run(story, MachineSpec("m1"))
+    run(scenario, MachineSpec("m1"))
 
 
-def test_a_job_that_lands_on_a_machine_runs_there_and_ends_with_the_machines_power(tmp_path):
+def test_job_process_stops_when_its_machine_loses_power(tmp_path):
     alive = tmp_path / "alive"
 
-    async def story(world):
+    async def scenario(world):
         body = job_body(["sh", "-c", f"echo here; while :; do touch {alive}; sleep 0.02; done"])
         body["spec"]["template"]["spec"]["nodeName"] = "m1"
         await world.create(JOBS, body)
@@ -84,14 +84,14 @@ def test_a_job_that_lands_on_a_machine_runs_there_and_ends_with_the_machines_pow
         alive.unlink()
         await world.advance(5)
         assert not alive.exists()
-        assert (await world.items(PODS))[0]["status"]["phase"] == "Running", "nobody is left to say otherwise"
+        assert (await world.items(PODS))[0]["status"]["phase"] == "Running", "no kubelet is left to update the pod"
 
     quick = Behaviour(boot_seconds=1.0, firmware_delay=0.0)
-    run(story, MachineSpec("m1", behaviour=quick, initially_on=True))
+    run(scenario, MachineSpec("m1", behaviour=quick, initially_on=True))
 
 
-def test_a_job_on_the_machine_that_it_turns_off_ends_with_it():
-    async def story(world):
+def test_job_can_power_off_its_own_machine():
+    async def scenario(world):
         body = job_body(["sh", "-c", "python -m homelab_simulation.power off m1; sleep 600"])
         body["spec"]["template"]["spec"]["nodeName"] = "m1"
         await world.create(JOBS, body)
@@ -99,4 +99,4 @@ def test_a_job_on_the_machine_that_it_turns_off_ends_with_it():
         assert [entry.command for entry in world.ledger.entries()] == ["off"]
 
     quick = Behaviour(boot_seconds=1.0, firmware_delay=0.0, stop_seconds=0.0)
-    run(story, MachineSpec("m1", behaviour=quick, initially_on=True))
+    run(scenario, MachineSpec("m1", behaviour=quick, initially_on=True))

@@ -1,9 +1,18 @@
-"""Explicit-state search over one slot: the product's own controllers, against a world small enough to exhaust.
+"""Explicit-state model checker that runs the real controllers against a small model of one slot.
 
-Read in this order: `stored` (API objects as interned values), `stage` (the API server and caches that the product
-sees), `hours` (the clock that it sees), `product` (the controllers under test), `state` (all that can make a
-difference), `objects` and `world` (machine, kubelet, Jobs, people, time), `schedules` (what becomes of the slot's
-schedule), `owner` (who takes the machine, and gives it back), `rules` and `schedule_rules` (what must always hold),
-`search` (the exploration), `scenarios` (where it begins), `guards` and `owner_guards` (what of the product can be taken
-out, and is missed).
+Terms:
+    tick: One step of model time.
+    intent: A normal user action, for example creating or deleting a claim.
+    fault: A failure, for example a crash, a pause or a failing script.
+    hands: Manual changes to objects or metadata that the operator manages (chaos).
+
+Suggested reading order:
+
+1. object_store.py, fake_api.py, schedule_clock.py: the objects, API server and clock that the controllers see.
+2. system_under_test.py, reconcile_cache.py: how the controllers are run.
+3. state.py, objects.py, scenarios.py: states and initial states.
+4. world.py, schedules.py, owner.py, chaos.py: the possible steps.
+5. invariants.py, schedule_invariants.py: what must always hold.
+6. search.py: the exploration.
+7. mutations.py, reclaim_mutations.py: disabled safety checks that the search must detect.
 """

@@ -1,12 +1,12 @@
-"""The objects of the search as they are when they come into the world."""
+"""Builders for the initial form of the model's API objects."""
 
 from __future__ import annotations
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-from slotmodel.product import WINDOW
-from slotmodel.stage import NAMESPACE, NODE, SLOT
-from slotmodel.stored import instant, store
+from slotmodel.fake_api import NAMESPACE, NODE, SLOT
+from slotmodel.object_store import store, timestamp_ago
+from slotmodel.system_under_test import WINDOW
 
 
 def group():
@@ -17,7 +17,7 @@ def group():
 
 
 OWNED = {"killIfCommands": ["game"]}
-"""Of a slot or schedule: somebody works at the machine, and an agent there asks for it."""
+"""Spec fields of a slot or schedule whose machine has an owner and runs the reclaim agent."""
 
 
 def slot(spec=None, /, **annotations):
@@ -29,7 +29,7 @@ def slot(spec=None, /, **annotations):
                 "namespace": NAMESPACE,
                 "uid": "slot",
                 "resourceVersion": "1",
-                "creationTimestamp": instant(99),
+                "creationTimestamp": timestamp_ago(99),
                 "labels": {names.LABEL_GROUP: "pool"},
                 "annotations": annotations,
                 "finalizers": [names.FINALIZER_SLOT],
@@ -54,7 +54,7 @@ def claim(name, *, call=Call.INCREASE_SIZE, annotations=None, finalizers=(), **s
                 "namespace": NAMESPACE,
                 "uid": name,
                 "resourceVersion": "1",
-                "creationTimestamp": instant(),
+                "creationTimestamp": timestamp_ago(),
                 "annotations": annotations or {},
                 "finalizers": list(finalizers),
             },
@@ -62,7 +62,7 @@ def claim(name, *, call=Call.INCREASE_SIZE, annotations=None, finalizers=(), **s
                 "slotRef": {"name": SLOT},
                 "call": str(call),
                 "group": "pool",
-                **({} if status.get("phase") == "ready" else {"deadlineAt": instant(-WINDOW)}),
+                **({} if status.get("phase") == "ready" else {"deadlineAt": timestamp_ago(-WINDOW)}),
             },
             "status": status,
         },
@@ -77,7 +77,7 @@ def node(ready="True"):
                 "name": NODE,
                 "uid": "node",
                 "resourceVersion": "1",
-                "creationTimestamp": instant(),
+                "creationTimestamp": timestamp_ago(),
                 "labels": {},
                 "annotations": {},
             },
@@ -91,9 +91,9 @@ _REASONS = {"True": "KubeletReady", "False": "KubeletNotReady", "Unknown": "Node
 
 
 def _ready(status, reason=""):
-    told = {"type": "Ready", "status": status, "reason": reason or _REASONS[status]}
-    # Since when a node is Ready tells who switched its machine on; of the rest the search does not know the time.
-    return {**told, "lastTransitionTime": instant()} if status == "True" else told
+    condition = {"type": "Ready", "status": status, "reason": reason or _REASONS[status]}
+    # The time at which a Node became Ready shows who powered it on. Other transition times are not modelled.
+    return {**condition, "lastTransitionTime": timestamp_ago()} if status == "True" else condition
 
 
 def with_ready(entry, status, reason=""):

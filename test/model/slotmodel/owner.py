@@ -1,7 +1,7 @@
-"""The owner of the machine: how they take it, and give it back, and what the product owes them.
+"""Actions of the machine's owner, and the invariants for reclaiming and returning a machine.
 
-Two ways lead to them: a NodeReclaim that a hand makes, and a request that the agent on the machine writes onto its
-node. A request counts from the moment in which it is written. Only a slot with `killIfCommands` has such an agent.
+A reclaim starts with a manually created NodeReclaim, or with a request annotation that the agent writes on the Node. A
+request takes effect as soon as it is written. Only machines with `killIfCommands` run the agent.
 """
 
 from __future__ import annotations
@@ -12,134 +12,125 @@ from homelab_api.v2alpha1 import ReclaimSource
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 from slotmodel import schedules
+from slotmodel.fake_api import NAMESPACE, NODE, SLOT
+from slotmodel.object_store import REQUESTS, RETURN_PAUSES, age_of, memoized, store, timestamp_ago
 from slotmodel.objects import is_ready
-from slotmodel.stage import NAMESPACE, NODE, SLOT
-from slotmodel.stored import REQUESTS, RETURN_PAUSES, age_of, instant, remembered, store
 
 UNDATED = "undated"
-"""What a request states that states no instant."""
+"""Stands for the timestamp of a request that has none."""
 RETURNED = "returned"
-"""What is remembered of a return by itself, until somebody enables the schedule again."""
+"""Entry in `State.asked` that records an automatic return until the schedule is enabled again."""
 
 
-# --- what is so ------------------------------------------------------------------------------------------------------
-
-
-@remembered
-def request(objects):
-    """The instant of the request on the node that was not carried out, or `UNDATED`; "" without one."""
+@memoized
+def pending_request(objects):
+    """Return the timestamp of the Node's unhandled request, `UNDATED` if it has none, or "" without a request."""
     node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
-    marks = node.body["metadata"]["annotations"] if node else {}
+    annotations = node.body["metadata"]["annotations"] if node else {}
     slot = next(entry for entry in objects if entry.kind == "Node")
     owned = any(entry.body["spec"].get("killIfCommands") for entry in objects if entry.kind in ("Node", schedules.KIND))
-    if marks.get(names.ANNOTATION_RECLAIM_REQUESTED) != "true" or not owned:
+    if annotations.get(names.ANNOTATION_RECLAIM_REQUESTED) != "true" or not owned:
         return ""
-    stated = marks.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, UNDATED)
+    requested_at = annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, UNDATED)
     last = last_handled_request(slot.model)
-    return "" if last is not None and (last.node_uid, last.requested_at) == (node.uid, stated) else stated
+    return "" if last is not None and (last.node_uid, last.requested_at) == (node.uid, requested_at) else requested_at
 
 
-def holds(objects):
-    """Whether the machine is in its owner's hands."""
-    return any(entry.kind == "NodeReclaim" for entry in objects) or bool(request(objects))
+def is_reclaimed(objects):
+    """Return whether a NodeReclaim or an unhandled request exists."""
+    return any(entry.kind == "NodeReclaim" for entry in objects) or bool(pending_request(objects))
 
 
-@remembered
-def closed(objects):
-    """Whether the node is closed for the machine's owner, from whom pods are driven away."""
+@memoized
+def has_reclaim_taint(objects):
+    """Return whether the Node has the reclaim taint."""
     node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
     taints = (node.body["spec"].get("taints") or ()) if node else ()
     return any(taint["key"] == names.TAINT_RECLAIMED for taint in taints)
 
 
-def returns(state):
-    """Whether the owner gives the machine back just now, so that claims of it may be made."""
+def is_returning(state):
+    """Return whether the machine is being returned, which allows new claims."""
     reclaim, last = state.find("NodeReclaim", SLOT), last_handled_request(state.find("Node", SLOT).model)
     carried_out = reclaim is not None and last is not None and last.reclaim_uid == reclaim.uid
-    return carried_out and reclaim.model.deleting and not request(state.objects)
-
-
-# --- what they do ----------------------------------------------------------------------------------------------------
+    return carried_out and reclaim.model.deleting and not pending_request(state.objects)
 
 
 def intents(state):
-    """The owner takes the machine, works at it, and gives it back."""
+    """Yield the owner's actions: reclaim, return, power on and power off."""
     reclaim = state.find("NodeReclaim", SLOT)
     if reclaim is None:
         if "reclaim" not in state.made:
-            yield "the owner takes the machine", taken(state)
+            yield "the owner takes the machine", with_reclaim(state)
     elif not reclaim.model.deleting:
-        yield "the owner gives the machine back", state.put(_given_back(reclaim))._replace(at_work=False)
-    if _at_rest(state):
+        yield "the owner gives the machine back", state.put(_deleted_reclaim(reclaim))._replace(at_work=False)
+    if _is_off_and_idle(state):
         yield "the owner switches the machine on", state._replace(power=True, silent=0, at_work=True)
-    if state.at_work:  # No Job of ours proves that it is off, so its node object may stay.
+    if state.at_work:  # No shutdown Job proves that the machine is off, so its Node may remain.
         off = state._replace(power=False, silent=0, at_work=False, spotless=False)
         yield "the owner switches the machine off", off
     node = state.find("CoreNode", NODE)
     if node is None or not state.power or not is_ready(node):
         return
-    marks = node.body["metadata"]["annotations"]
-    if has_agent(state) and names.ANNOTATION_RECLAIM_REQUESTED not in marks:
-        stated = next(text for text in REQUESTS if not any(text in entry.text for entry in state.objects))
-        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: stated}
-        metadata = {**node.body["metadata"], "annotations": {**marks, **asked}}
+    annotations = node.body["metadata"]["annotations"]
+    if has_agent(state) and names.ANNOTATION_RECLAIM_REQUESTED not in annotations:
+        requested_at = next(text for text in REQUESTS if not any(text in entry.text for entry in state.objects))
+        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: requested_at}
+        metadata = {**node.body["metadata"], "annotations": {**annotations, **asked}}
         yield "the agent asks for the machine", state.put(store("CoreNode", {**node.body, "metadata": metadata}))
 
 
 def has_agent(state):
-    """Whether an agent on the machine may ask for it."""
+    """Return whether the machine runs the reclaim agent."""
     owned = (*state.all("Node"), *state.all(schedules.KIND))
     return any(entry.body["spec"].get("killIfCommands") for entry in owned)
 
 
-def _at_rest(state):
-    """Whether the machine is off, and nobody but its owner has anything to do with it."""
+def _is_off_and_idle(state):
+    """Return whether the machine has an agent, is off, and has no operation in progress."""
     others = any(state.all(kind) for kind in ("NodeClaim", "NodeReclaim", "Job", "CoreNode"))
-    debt = PendingShutdown.read(state.find("Node", SLOT).model)
-    owes = debt is not None and debt.is_pending
-    return has_agent(state) and not (state.power or state.stopped or others or owes)
+    pending = PendingShutdown.read(state.find("Node", SLOT).model)
+    shutdown_pending = pending is not None and pending.is_pending
+    return has_agent(state) and not (state.power or state.stopped or others or shutdown_pending)
 
 
-def taken(state):
-    """The state with a NodeReclaim, made by hand."""
+def with_reclaim(state):
+    """Return the state with a manually created NodeReclaim."""
     metadata = {"name": SLOT, "namespace": NAMESPACE, "uid": "reclaim", "resourceVersion": "1"}
     made = store("NodeReclaim", {"metadata": metadata, "spec": {"slotRef": {"name": SLOT}}})
     return state.put(made)._replace(made=state.made | {"reclaim"})
 
 
-def _given_back(reclaim):
+def _deleted_reclaim(reclaim):
     metadata = reclaim.body["metadata"]
     if not metadata.get("finalizers"):
         return reclaim.key
-    return store("NodeReclaim", {**reclaim.body, "metadata": {**metadata, "deletionTimestamp": instant()}})
+    return store("NodeReclaim", {**reclaim.body, "metadata": {**metadata, "deletionTimestamp": timestamp_ago()}})
 
 
-# --- what must hold --------------------------------------------------------------------------------------------------
-
-
-def flipped(before, after):
-    """For which request a write switches a schedule off; "" if it does not."""
+def disabled_for_request(before, after):
+    """Return the request for which this write disables a schedule, or ""."""
     was, is_on = (entry.spec.schedule.enabled for entry in (before, after))
     return after.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "") if was and not is_on else ""
 
 
-def at_flip(state, mark):
-    """Judge that the product switches a schedule off for a request; "" if all is well."""
+def check_schedule_disabled(state, mark):
+    """Check that a schedule is disabled only once per request. Return the violation or ""."""
     return f"a schedule is switched off a second time for {mark}" if f"flip {mark}" in state.asked else ""
 
 
-def at_return(state, source, begun):
-    """Judge that the product gives a machine back; "" if all is well.
+def check_return(state, source, begun):
+    """Check that the operator may return the machine. Return the violation or "".
 
     Args:
-        state: as it is before the write.
-        source: of the NodeReclaim.
-        begun: the state in which the pass began.
+        state: The state before the write.
+        source: The source of the NodeReclaim.
+        begun: The state at the start of the reconcile.
     """
     if state.departed:
-        return ""  # The slot goes, and its owner's veto with it: the machine stays with them.
+        return ""  # The NodeReclaim is deleted with its slot. The owner keeps the machine.
     if source == ReclaimSource.POWER_BUTTON:
-        wanted = begun.hours is not None and schedules.wants(begun)
+        wanted = begun.hours is not None and schedules.should_claim(begun)
         return "" if wanted or not begun.power else "a machine is taken from whoever switched it on"
     if source != ReclaimSource.AGENT:
         return "a machine that a hand took is given back, and nobody did that"
@@ -152,33 +143,37 @@ def at_return(state, source, begun):
 
 
 def _has_waited(schedule):
-    """Whether its owner had the machine for as long as its last returns ask for."""
+    """Return whether the backoff after the previous automatic returns has passed."""
     taken = schedule.body["status"].get("reclaim", {})
     before = taken.get("returns", 0) - ("returnedAt" in taken)
     return "handledAt" in taken and age_of(taken["handledAt"]) >= RETURN_PAUSES[max(0, before)]
 
 
-def at_rest(state):
-    """Judge where a run without further faults comes to rest."""
-    if closed(state.objects) and not state.all("NodeReclaim"):
+def check_final_state(state):
+    """Check the reclaim invariants of a final state. Return the violation or ""."""
+    if has_reclaim_taint(state.objects) and not state.all("NodeReclaim"):
         return "the node stays closed for an owner who gave the machine back"
-    return "the agent's request stays on its node" if request(state.objects) or _written(state) else ""
+    return (
+        "the agent's request stays on its node"
+        if pending_request(state.objects) or _has_request_annotation(state)
+        else ""
+    )
 
 
-def after_the_slot(state):
-    """Judge what is left of a slot that is gone."""
+def check_slot_deleted(state):
+    """Check that a deleted slot left nothing behind. Return the violation or ""."""
     if state.all("NodeReclaim"):
         return "the NodeReclaim of a slot that is gone stays"
     node = state.find("CoreNode", NODE)
     if node is None or not state.power:
-        return ""  # A machine that went off for its slot keeps the cordon of its drain.
+        return ""  # A machine that was shut down for the slot's deletion stays cordoned from the drain.
     if names.ANNOTATION_RECLAIM_REQUESTED in node.body["metadata"]["annotations"]:
         return "a request stays on the node of a slot that is gone"
     return "the node of a slot that is gone stays closed" if node.body["spec"].get("unschedulable") else ""
 
 
-def _written(state):
-    """Whether annotations stay of a request that somebody has to answer."""
+def _has_request_annotation(state):
+    """Return whether a request annotation that the operator should clear is still on the Node."""
     node = state.find("CoreNode", NODE)
     return (
         bool(node) and has_agent(state) and names.ANNOTATION_RECLAIM_REQUESTED in node.body["metadata"]["annotations"]

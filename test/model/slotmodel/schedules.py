@@ -1,7 +1,7 @@
-"""Schedules of the slot: how they are made, what people and the clock do to them, and what must hold.
+"""Schedule objects, and the steps by which users and the clock change them.
 
-The slot follows one ScheduledMachine, the oldest that is not being deleted. A slot without any has no `Hours`, and
-nothing here has anything to say about it.
+A slot follows its oldest ScheduledMachine that is not being deleted. For a slot without a schedule, `State.hours` is
+None.
 """
 
 from __future__ import annotations
@@ -9,22 +9,19 @@ from __future__ import annotations
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, Mode
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
-from slotmodel.hours import READABLE, Dismissed, Hours
+from slotmodel.fake_api import NAMESPACE, SLOT
+from slotmodel.object_store import AHEAD, BEFORE, GRACE, OLDEST, TICK, age_of, before_change, store, timestamp_ago
 from slotmodel.objects import claim
-from slotmodel.product import SETTINGS
-from slotmodel.stage import NAMESPACE, SLOT
-from slotmodel.stored import AHEAD, BEFORE, GRACE, OLDEST, TICK, age_of, before_change, instant, store
+from slotmodel.schedule_clock import VALID_TIMEZONE, Dismissed, WindowState
+from slotmodel.system_under_test import SETTINGS
 
 KIND = "ScheduledMachine"
-LONGEST = GRACE + round(SETTINGS.job_timeout / TICK)
-"""Ticks that a machine may run on after its window: its grace, and one shutdown; drains take no time here."""
-
-
-# --- objects ---------------------------------------------------------------------------------------------------------
+MAX_OVERRUN = GRACE + round(SETTINGS.job_timeout / TICK)
+"""Ticks a machine may stay on after its window: the grace period plus one shutdown. Drains take no time."""
 
 
 def schedule(name="hours", mode=Mode.ALWAYS, claim=None, **spec):
-    """A ScheduledMachine of the slot, in an open window, that the manager has seen; the machine serves by `claim`."""
+    """Build a ScheduledMachine that was already reconciled in an open window, optionally with its claim."""
     ref = {"name": claim.name, "uid": claim.uid, "call": claim.body["spec"]["call"]} if claim else None
     return store(
         KIND,
@@ -35,13 +32,13 @@ def schedule(name="hours", mode=Mode.ALWAYS, claim=None, **spec):
                 "uid": name,
                 "resourceVersion": "1",
                 "generation": 1,
-                "creationTimestamp": instant(OLDEST),
+                "creationTimestamp": timestamp_ago(OLDEST),
                 "finalizers": [FINALIZER],
             },
             "spec": {
                 "slotRef": {"name": SLOT},
                 "mode": str(mode),
-                "schedule": {"enabled": True, "timezone": READABLE},
+                "schedule": {"enabled": True, "timezone": VALID_TIMEZONE},
                 "killSwitch": False,
                 "gracefulShutdownTimeout": f"{GRACE * TICK}s",
                 **spec,
@@ -51,117 +48,119 @@ def schedule(name="hours", mode=Mode.ALWAYS, claim=None, **spec):
     )
 
 
-def followed(state):
-    """The one that the slot follows, None if there is none."""
+def effective_schedule(state):
+    """Return the ScheduledMachine that the slot follows, or None."""
     standing = [entry for entry in state.all(KIND) if not entry.model.deleting]
     return max(standing, key=lambda entry: entry.age, default=None)
 
 
-def serves(state):
-    """Whether the machine may serve now."""
-    machine = followed(state)
+def may_run(state):
+    """Return whether the schedule allows the machine to run now."""
+    machine = effective_schedule(state)
     spec = machine.model.spec if machine else None
-    return spec is not None and state.hours.open and spec.schedule.enabled and readable(spec) and not spec.kill_switch
+    return spec is not None and state.hours.open and spec.schedule.enabled and is_valid(spec) and not spec.kill_switch
 
 
-def readable(spec):
-    """Whether a schedule can be understood."""
-    return spec.schedule.timezone == READABLE
+def is_valid(spec):
+    """Return whether the schedule is valid."""
+    return spec.schedule.timezone == VALID_TIMEZONE
 
 
-def wants(state):
-    """Whether the schedule asks for the machine by itself."""
-    return serves(state) and followed(state).model.spec.mode is Mode.ALWAYS
+def should_claim(state):
+    """Return whether the schedule itself should claim the machine now."""
+    return may_run(state) and effective_schedule(state).model.spec.mode is Mode.ALWAYS
 
 
-def outside(claim):
-    """Whether a person wants the machine whatever its schedule says."""
+def is_forced(claim):
+    """Return whether the claim was forced outside the window."""
     return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
 
 
-def killed(state):
-    """Whether the kill switch is on."""
-    machine = followed(state)
+def is_kill_switch_on(state):
+    """Return whether the kill switch is on."""
+    machine = effective_schedule(state)
     return machine is not None and machine.model.spec.kill_switch
 
 
-def served(state):
-    """The claim by which the machine serves and that its schedule has to end; None without one."""
+def governed_claim(state):
+    """Return the active claim that the schedule is responsible for ending, or None."""
     claims = (entry.model for entry in state.all("NodeClaim"))
-    return next((claim for claim in claims if claim.wants_machine and (killed(state) or not outside(claim))), None)
+    return next(
+        (claim for claim in claims if claim.wants_machine and (is_kill_switch_on(state) or not is_forced(claim))), None
+    )
 
 
-def stands(state):
-    """Whether a claim may go on: its machine may serve, or nobody knows since the schedule cannot be read."""
-    machine = followed(state)
+def may_keep_claim(state):
+    """Return whether a claim may continue. An invalid or missing schedule ends no claims."""
+    machine = effective_schedule(state)
     spec = machine.model.spec if machine else None
-    return spec is None or serves(state) or (spec.schedule.enabled and not readable(spec) and not spec.kill_switch)
+    return spec is None or may_run(state) or (spec.schedule.enabled and not is_valid(spec) and not spec.kill_switch)
 
 
 def _runs_idle(state):
-    """Whether the machine runs though neither its schedule nor a person, nor its owner, has a use for it."""
+    """Return whether the machine is on although no schedule, user or owner needs it."""
     until = state.find("Node", SLOT).body["metadata"]["annotations"].get(names.ANNOTATION_RETURN_UNTIL)
     kept = until is not None and age_of(until) <= 0
-    claimed = any(outside(entry.model) and entry.model.wants_machine for entry in state.all("NodeClaim"))
-    return state.power and not (stands(state) or kept or claimed or state.all("NodeReclaim"))
+    claimed = any(is_forced(entry.model) and entry.model.wants_machine for entry in state.all("NodeClaim"))
+    return state.power and not (may_keep_claim(state) or kept or claimed or state.all("NodeReclaim"))
 
 
-# --- steps -----------------------------------------------------------------------------------------------------------
-
-
-def older(state, *, missed=False):
-    """What is known of the hours after a tick; `missed`: the manager had no turn in it."""
+def after_tick(state, *, missed=False):
+    """Return the window state one tick later. `missed` means that the operator did not run in this tick."""
     hours = state.hours
     if hours is None:
         return None
     if not state.all(KIND):
-        return Hours(open=False)
-    hours = hours._replace(idle=min(hours.idle + 1, LONGEST + 1) if _runs_idle(state) else 0)
-    if served(state) is None or serves(state):
+        return WindowState(open=False)
+    hours = hours._replace(idle=min(hours.idle + 1, MAX_OVERRUN + 1) if _runs_idle(state) else 0)
+    if governed_claim(state) is None or may_run(state):
         return hours._replace(late=0, served=0, missed=0)
     hours = hours._replace(served=min(hours.served + 1, GRACE))
-    if stands(state):
+    if may_keep_claim(state):
         return hours._replace(late=0, missed=0)
     return hours._replace(late=min(hours.late + 1, 2 * GRACE + 2), missed=min(hours.missed + missed, GRACE + 1))
 
 
 def intents(state):
-    """What people do to the schedule and with the slot."""
+    """Yield the user actions on schedules and claims."""
     for entry in state.all(KIND):
         if not entry.model.deleting:
             yield from _edits(state, entry)
     yield from _claims(state)
 
 
-def turned(state):
-    """The window opens or closes: what was ahead is now, and what came after the last change came before this one."""
+def toggle_window(state):
+    """Return the step that opens or closes the window, with timestamps shifted accordingly."""
     is_open = not state.hours.open
     changed = []
     for entry in state.objects:
         body = entry.body
         if entry.kind == KIND:
-            status = {name: instant() if told == AHEAD else told for name, told in body["status"].items()}
+            status = {name: timestamp_ago() if value == AHEAD else value for name, value in body["status"].items()}
             started = status.get("shutdownStartedAt")
             if is_open or (started is not None and age_of(started) >= BEFORE):
-                status = _before(status, "shutdownStartedAt")  # else a grace goes on, and its age counts
+                # Otherwise a grace period is running and its exact age matters.
+                status = _shift_before_change(status, "shutdownStartedAt")
             changed.append(store(KIND, {**body, "status": status}))
         elif entry.kind == "NodeClaim":
-            changed.append(store(entry.kind, {**body, "metadata": _before(body["metadata"], "deletionTimestamp")}))
+            changed.append(
+                store(entry.kind, {**body, "metadata": _shift_before_change(body["metadata"], "deletionTimestamp")})
+            )
         elif entry.kind == "Node" and body["status"].get("lastClaim"):
-            last = _before(body["status"]["lastClaim"], "withdrawnAt")
+            last = _shift_before_change(body["status"]["lastClaim"], "withdrawnAt")
             changed.append(store(entry.kind, {**body, "status": {**body["status"], "lastClaim": last}}))
     hours = state.hours._replace(open=is_open, dismissed=Dismissed.NO)
-    after = state._replace(objects=_with(state, changed), hours=hours)
-    return f"the window {'opens' if is_open else 'closes'}", _settled(after)
+    after = state._replace(objects=_replace_objects(state, changed), hours=hours)
+    return f"the window {'opens' if is_open else 'closes'}", _reset_lateness(after)
 
 
-def _with(state, changed):
-    """The objects with others in their place, at their versions: the clock writes nothing."""
+def _replace_objects(state, changed):
+    """Replace objects without changing their resourceVersion, because the clock does not write."""
     known = {entry.key: entry for entry in changed}
     return tuple(known.get(entry.key, entry) for entry in state.objects)
 
 
-def _before(entry, name):
+def _shift_before_change(entry, name):
     if entry.get(name) is None:
         return entry
     return {**entry, name: before_change(entry[name])}
@@ -174,72 +173,78 @@ def _edits(state, entry):
     yield f"the kill switch of {name} is {'off' if killed else 'on'}", _edited(state, entry, killSwitch=not killed)
     flipped = {**hours, "enabled": not hours["enabled"]}
     switched = _edited(state, entry, schedule=flipped)
-    if flipped["enabled"]:  # by hand, or by Git, which has it so
+    if flipped["enabled"]:  # Enabled manually or by a GitOps sync.
         switched = switched._replace(asked=state.asked - {"returned"})
     yield f"{name} is switched {'on' if flipped['enabled'] else 'off'}", switched
-    other = {**hours, "timezone": "Nowhere" if hours["timezone"] == READABLE else READABLE}
-    yield f"{name} is written {'un' * (other['timezone'] != READABLE)}readably", _edited(state, entry, schedule=other)
+    other = {**hours, "timezone": "Nowhere" if hours["timezone"] == VALID_TIMEZONE else VALID_TIMEZONE}
+    yield (
+        f"{name} is written {'un' * (other['timezone'] != VALID_TIMEZONE)}readably",
+        _edited(state, entry, schedule=other),
+    )
     yield f"{name} is written anew", _edited(state, entry)
-    metadata = {**entry.body["metadata"], "deletionTimestamp": instant()}
-    marked = store(KIND, {**entry.body, "metadata": metadata}) if metadata.get("finalizers") else entry.key
-    yield f"{name} is deleted", _settled(state.put(marked))
+    metadata = {**entry.body["metadata"], "deletionTimestamp": timestamp_ago()}
+    deleting = store(KIND, {**entry.body, "metadata": metadata}) if metadata.get("finalizers") else entry.key
+    yield f"{name} is deleted", _reset_lateness(state.put(deleting))
 
 
 def _edited(state, entry, **spec):
     metadata = {**entry.body["metadata"], "generation": entry.body["metadata"]["generation"] + 1}
     after = state.put(store(KIND, {**entry.body, "metadata": metadata, "spec": {**entry.body["spec"], **spec}}))
-    hours = state.hours._replace(dismissed=Dismissed.NO) if entry is followed(state) else state.hours
-    return _settled(after._replace(hours=hours))
+    hours = state.hours._replace(dismissed=Dismissed.NO) if entry is effective_schedule(state) else state.hours
+    return _reset_lateness(after._replace(hours=hours))
 
 
-def _settled(state):
-    """With nothing late that may serve again."""
-    return state._replace(hours=state.hours._replace(late=0, missed=0)) if stands(state) else state
+def _reset_lateness(state):
+    """Reset the lateness counters if the claim may continue."""
+    return state._replace(hours=state.hours._replace(late=0, missed=0)) if may_keep_claim(state) else state
 
 
 def _claims(state):
-    """Who claims the machine, as admission lets them, and who ends a claim."""
+    """Yield the claim deletions, and the claim creations that the webhook would allow."""
     live = [entry for entry in state.all("NodeClaim") if entry.model.active]
     for entry in live:
         if not entry.model.deleting:
             yield f"a hand ends claim {entry.name}", _ended(state, entry)
             if entry.model.phase is ClaimPhase.READY:
                 yield f"the autoscaler ends claim {entry.name}", _ended(state, entry, Reason.NODE_DELETED)
-    machine = followed(state)
-    if live or killed(state):
+    machine = effective_schedule(state)
+    if live or is_kill_switch_on(state):
         return
-    if "a" not in state.made and (serves(state) or machine is None):
+    if "a" not in state.made and (may_run(state) or machine is None):
         yield "the autoscaler makes claim a", _claimed(state, "a", Call.INCREASE_SIZE)
     if "b" not in state.made:
-        outside = {} if serves(state) or machine is None else {ANNOTATION_OUTSIDE_WINDOW: "true"}
+        outside = {} if may_run(state) or machine is None else {ANNOTATION_OUTSIDE_WINDOW: "true"}
         yield f"a hand makes claim b{' outside the window' * bool(outside)}", _claimed(state, "b", Call.MANUAL, outside)
 
 
 def _claimed(state, name, call, annotations=None):
     made = claim(name, call=call, annotations=annotations)
-    # A person who claims the machine has changed their mind about its schedule, too.
+    # A manual claim cancels an earlier skip of this window.
     hours = state.hours if call is not Call.MANUAL else state.hours._replace(dismissed=Dismissed.NO)
     return state.put(made)._replace(made=state.made | {name}, hours=hours)
 
 
 def _ended(state, entry, reason=Reason.DELETED_BY_HAND):
     body, metadata = entry.body, entry.body["metadata"]
-    told = {**metadata.get("annotations", {}), names.ANNOTATION_END_REASON: str(reason)}
-    marked = {**body, "metadata": {**metadata, "annotations": told, "deletionTimestamp": instant()}}
-    after = state.put(store("NodeClaim", marked) if metadata.get("finalizers") else entry.key)
-    known = any(_knows(machine, entry) for machine in state.all(KIND))
-    return dismissed(after, Dismissed.SURELY if known else Dismissed.PERHAPS)
+    annotations = {**metadata.get("annotations", {}), names.ANNOTATION_END_REASON: str(reason)}
+    deleting = {**body, "metadata": {**metadata, "annotations": annotations, "deletionTimestamp": timestamp_ago()}}
+    after = state.put(store("NodeClaim", deleting) if metadata.get("finalizers") else entry.key)
+    known = any(_has_observed(machine, entry) for machine in state.all(KIND))
+    return with_dismissal(after, Dismissed.SURELY if known else Dismissed.PERHAPS)
 
 
-def dismissed(state, how=Dismissed.PERHAPS):
-    """After somebody took a claim away."""
-    if state.hours is None or not serves(state):
+def with_dismissal(state, how=Dismissed.PERHAPS):
+    """Record that a user ended the claim during an open window."""
+    if state.hours is None or not may_run(state):
         return state
     return state._replace(hours=state.hours._replace(dismissed=max(state.hours.dismissed, how)))
 
 
-def _knows(machine, claim):
-    """Whether the manager has seen both: if it finds an end and an edit at once, nobody can say which came later."""
+def _has_observed(machine, claim):
+    """Return whether the operator has seen both the claim and the current spec.
+
+    If it finds a deletion and an edit together, it cannot tell which came last.
+    """
     status = machine.body["status"]
     seen = status.get("observedGeneration") == machine.body["metadata"]["generation"]
     return seen and status.get("claimRef", {}).get("uid") == claim.uid

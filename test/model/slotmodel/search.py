@@ -1,9 +1,8 @@
-"""The exploration: breadth first over states, complete within its budgets, the same in every run.
+"""Deterministic breadth-first search over all states within the given budgets.
 
-Most of what can happen happens by itself: from every state there is one *due* step, and a run of due steps is what the
-system does when nobody changes their mind and nothing goes wrong. Every other step spends a budget: an intent (people),
-a fault (bad luck, a crash, a pause), or a hand (somebody removes or rewrites what is ours). So the search reaches long
-runs with few deviations, and every combination of so many deviations, at every point of every run.
+Every state has one default step: what happens without user actions or failures. The other steps spend a budget: an
+intent (user action), a fault (failure, crash or pause) or a manual change. The search therefore covers long runs with a
+few deviations, in every combination and at every point.
 """
 
 from __future__ import annotations
@@ -13,13 +12,13 @@ import time
 from collections import deque
 from dataclasses import dataclass, field
 
-from slotmodel import hands, rules, world
-from slotmodel.passes import Passes
-from slotmodel.state import LIMIT_SUSPENDED, Suspended
+from slotmodel import chaos, invariants, world
+from slotmodel.reconcile_cache import ReconcileCache
+from slotmodel.state import MAX_PAUSE_TICKS, PausedReconcile
 
 
-class _Found(Exception):  # noqa: N818 - a result
-    """A counterexample."""
+class _Counterexample(Exception):  # noqa: N818 - a result
+    """Raised to stop the search when an invariant is violated."""
 
     def __init__(self, rule, path):
         super().__init__(rule)
@@ -28,8 +27,8 @@ class _Found(Exception):  # noqa: N818 - a result
 
 
 @dataclass
-class Result:
-    """What a search found."""
+class SearchResult:
+    """Statistics of a search, and its counterexample if it found one."""
 
     states: int = 0
     transitions: int = 0
@@ -41,97 +40,102 @@ class Result:
     surprises: list = field(default_factory=list)
 
     def report(self):
-        """For people."""
+        """Return a readable summary."""
         speed = self.transitions / self.seconds if self.seconds else 0
         ended = "complete" if self.complete else "cut off"
-        counted = f"{self.states} states, {self.transitions} transitions, {self.passes} passes of the product"
+        counted = f"{self.states} states, {self.transitions} transitions, {self.passes} reconciles"
         lines = [f"{counted}, {self.seconds:.1f} s ({speed:.0f}/s), {ended}"]
         if self.rule:
             lines += [
                 f"BROKEN: {self.rule}",
                 *(f"  {index:3} {label}" for index, label in enumerate(self.counterexample)),
             ]
-        return "\n".join(lines + [f"surprise: {text}" for text in self.surprises])
+        return "\n".join(lines + [f"unexpected exception: {text}" for text in self.surprises])
 
 
 class Search:
-    """Explores from some states on; what one run has explored, the next one does not explore again."""
+    """Explores the state space. Later runs skip states that earlier runs explored."""
 
     def __init__(self, product, *, max_seconds=3600.0):
         self._product = product
-        self._passes = Passes(product)
+        self._passes = ReconcileCache(product)
         self._max_seconds = max_seconds
         self._errors = {}
-        self._met = {}
+        self._visited = {}
         self._parents = {}
         self._next = {}
         self._queue = deque()
-        self._rested = set()
+        self._converged = set()
 
-    # --- passes -------------------------------------------------------------------------------------------------
-
-    def _judge(self, state, outcome, upto, label, *, stopped=None):
-        """Raise if a write of the pass breaks a rule; returns the claims whose power-on it released.
+    def _check_writes(self, state, outcome, upto, label, *, stopped=None):
+        """Check the writes of a reconcile and return the updated `State.asked`.
 
         Args:
-            state: in which it runs.
-            outcome: what it does.
-            upto: index of the call before which it is cut.
-            label: for people.
-            stopped: the pass as it was suspended, if it goes on.
+            state: The state in which the reconcile runs.
+            outcome: The result of the reconcile.
+            upto: Index of the call before which it is interrupted.
+            label: Description of the step.
+            stopped: The paused reconcile, if this one resumes it.
+
+        Raises:
+            InvariantViolation: A write violates an invariant.
         """
         asked, armed, first, begun = state.asked, False, 0, state
         if stopped is not None:
             armed, first = stopped.armed, len(stopped.past)
             begun = state._replace(objects=stopped.view, hours=stopped.hours)
-        called_back = ""
+        job_to_revoke = ""
         for index, broken, excusable, fact, objects in outcome.trail:
             if index >= upto:
                 break
             if broken:
                 if not (excusable and armed and index == first):
-                    raise world.Broken(broken, label)
-                called_back = "" if excusable == "heals" else fact.name
+                    raise world.InvariantViolation(broken, label)
+                job_to_revoke = "" if excusable == "heals" else fact.name
             if fact is not None:
                 before = state._replace(objects=tuple(objects[key] for key in sorted(objects)), asked=asked)
-                wrong = rules.about_fact(before, fact, begun)
+                wrong = invariants.check_event(before, fact, begun)
                 if wrong:
-                    raise world.Broken(wrong, label)
-                asked |= rules.kept(fact)
-        if called_back and upto > len(outcome.calls):
-            left = next((entry for entry in outcome.objects if entry.kind == "Job" and entry.name == called_back), None)
+                    raise world.InvariantViolation(wrong, label)
+                asked |= invariants.history_entries(fact)
+        if job_to_revoke and upto > len(outcome.calls):
+            left = next(
+                (entry for entry in outcome.objects if entry.kind == "Job" and entry.name == job_to_revoke), None
+            )
             if left is not None:
-                raise world.Broken(f"Job {called_back} lost its reason while it was released, and stays", label)
+                raise world.InvariantViolation(
+                    f"Job {job_to_revoke} lost its reason while it was released, and stays", label
+                )
         return asked
 
-    def _whole(self, state, which):
-        """A pass of the leader from beginning to end; None if it changes nothing."""
+    def _full_reconcile(self, state, which):
+        """Return the step for an uninterrupted reconcile, or None if it changes nothing."""
         outcome = self._passes.outcome(state, which)
         monitoring = outcome.monitoring if which == "monitor" else state.monitoring or outcome.monitoring
         memory = state.memory if outcome.memory is None else outcome.memory
         if outcome.objects == state.objects and memory == state.memory and monitoring == state.monitoring:
             return None
-        label = f"{which}: {outcome.story()}"
-        asked = self._judge(state, outcome, len(outcome.calls) + 1, label)
+        label = f"{which}: {outcome.describe()}"
+        asked = self._check_writes(state, outcome, len(outcome.calls) + 1, label)
         return label, state._replace(objects=outcome.objects, memory=memory, monitoring=monitoring, asked=asked)
 
-    def _rivals(self, state):
-        """The earlier leader, which knows nothing of its loss and of what the kubelet did, makes a pass."""
+    def _stale_leader_steps(self, state):
+        """Yield reconciles by a former leader that has not noticed losing its Lease. It has no heartbeat memory."""
         seen = state._replace(generation=state.rival, memory=(), monitoring=True)
         for which in seen.passes():
-            found = self._whole(seen, which)
+            found = self._full_reconcile(seen, which)
             if found is not None:
                 label, after = found
                 kept = after._replace(generation=state.generation, memory=state.memory, monitoring=state.monitoring)
                 if kept.canonical().objects != state.objects:
                     yield f"{label} (by m{state.rival})", kept
 
-    def _crashes(self, state, which):
-        """A pass that ends early: the process dies, the process pauses and another leads, a thread gets no turn."""
+    def _interruptions(self, state, which):
+        """Yield interruptions of a reconcile: a crash, a lost response, a paused process or a paused thread."""
         outcome = self._passes.outcome(state, which)
         for index, objects, armed in outcome.cuts:
-            label = f"{which}: {outcome.story(0, index)} |"
-            asked = self._judge(state, outcome, index, label)
+            label = f"{which}: {outcome.describe(0, index)} |"
+            asked = self._check_writes(state, outcome, index, label)
             here = state._replace(objects=objects, asked=asked, faults=state.faults - 1, spotless=False)
             wrote = any(call.effect for call in outcome.calls[:index])
             new_leader = here._replace(generation=state.generation + 1, monitoring=False, memory=())
@@ -144,10 +148,10 @@ class Search:
                 yield f"{label} the thread pauses", here._replace(suspended=stopped)
 
     def _suspended(self, state, which, outcome, index, armed, before=None):
-        past = tuple((((call.kind, call.name), self._answer(call.answer)), 0) for call in outcome.calls[:index])
+        past = tuple((((call.kind, call.name), self._intern_error(call.answer)), 0) for call in outcome.calls[:index])
         if before is not None:
             past = before.past + past[len(before.past) :]
-        return Suspended(
+        return PausedReconcile(
             which=which,
             view=before.view if before else state.objects,
             past=past,
@@ -158,19 +162,19 @@ class Search:
             hours=before.hours if before else state.hours,
         )
 
-    def _answer(self, answer):
-        """Exceptions are no values: one of each stands for all."""
+    def _intern_error(self, answer):
+        """Intern exceptions so that equal errors give equal states."""
         if isinstance(answer, Exception):
             return self._errors.setdefault((type(answer), str(answer)), answer)
         return answer
 
     def _resume(self, state):
-        """The suspended pass goes on, to its end or to another pause."""
+        """Yield the steps in which the paused reconcile finishes or pauses again."""
         stopped = state.suspended
         outcome = self._passes.outcome(state, stopped.which, stopped)
         first = len(stopped.past)
-        label = f"{stopped.which} (of m{stopped.generation}) goes on: {outcome.story(first)}"
-        asked = self._judge(state, outcome, len(outcome.calls) + 1, label, stopped=stopped)
+        label = f"{stopped.which} (of m{stopped.generation}) goes on: {outcome.describe(first)}"
+        asked = self._check_writes(state, outcome, len(outcome.calls) + 1, label, stopped=stopped)
         after = state._replace(objects=outcome.objects, suspended=None, asked=asked)
         if stopped.generation == state.generation:
             after = after._replace(monitoring=state.monitoring or outcome.monitoring or stopped.which == "monitor")
@@ -180,34 +184,32 @@ class Search:
         for index, objects, armed in outcome.cuts:
             if index <= first:
                 continue
-            label = f"{stopped.which} (of m{stopped.generation}) goes on: {outcome.story(first, index)} | pauses"
-            asked = self._judge(state, outcome, index, label, stopped=stopped)
+            label = f"{stopped.which} (of m{stopped.generation}) goes on: {outcome.describe(first, index)} | pauses"
+            asked = self._check_writes(state, outcome, index, label, stopped=stopped)
             again = self._suspended(state, stopped.which, outcome, index, armed, stopped)
             yield (
                 label,
                 state._replace(objects=objects, suspended=again, asked=asked, faults=state.faults - 1, spotless=False),
             )
 
-    # --- steps --------------------------------------------------------------------------------------------------
-
-    def _after_the_slot(self, state):
-        """What happens when the slot is gone, until nothing does."""
+    def _cleanup_step(self, state):
+        """Return the next cleanup step after the slot was deleted."""
         for which in ("reclaim", "slot"):
             outcome = self._passes.outcome(state, which)
             if outcome.objects != state.objects:
-                return f"{which}: {outcome.story()}", state._replace(objects=outcome.objects)
+                return f"{which}: {outcome.describe()}", state._replace(objects=outcome.objects)
         return "nothing more happens", state
 
-    def _due(self, state):
-        """The one step that happens if nobody and nothing interferes."""
+    def _default_step(self, state):
+        """Return the step that happens without user actions or faults."""
         stopped = state.suspended
-        if stopped is not None and stopped.generation < state.generation and stopped.age >= LIMIT_SUSPENDED:
+        if stopped is not None and stopped.generation < state.generation and stopped.age >= MAX_PAUSE_TICKS:
             return "the paused process is gone", state._replace(suspended=None)
-        found = world.due(state)
+        found = world.default_step(state)
         if found is not None:
             return found
         for which in state.passes():
-            found = self._whole(state, which)
+            found = self._full_reconcile(state, which)
             if found is not None:
                 return found
         if state.suspended is not None and state.suspended.generation == state.generation:
@@ -215,29 +217,29 @@ class Search:
         return world.tick(state)
 
     def _steps(self, state):
-        """All steps, the due one first."""
+        """Yield all possible steps, the default step first."""
         if state.departed:
-            yield self._after_the_slot(state)
+            yield self._cleanup_step(state)
             return
-        yield self._due(state)
+        yield self._default_step(state)
         if state.suspended is not None:
             yield from self._resume(state)
         if state.rival is not None:
-            yield from self._rivals(state)
+            yield from self._stale_leader_steps(state)
         if state.frozen:
-            yield from world.reliefs(state)
+            yield from world.recoveries(state)
         if state.intents:
             for label, after in world.intents(state):
                 yield label, after._replace(intents=state.intents - 1)
         if state.hands:
-            for label, after in hands.hands(state):
+            for label, after in chaos.manual_changes(state):
                 yield label, after._replace(hands=state.hands - 1, spotless=False)
         if state.faults:
             for label, after in world.faults(state):
                 yield label, after._replace(faults=state.faults - 1, spotless=False)
             for which in state.passes():
-                yield from self._crashes(state, which)
-                found = self._whole(state, which)
+                yield from self._interruptions(state, which)
+                found = self._full_reconcile(state, which)
                 if found is not None:
                     yield found[0], found[1]._replace(faults=state.faults - 1, spotless=False)
             lost = state._replace(
@@ -248,19 +250,19 @@ class Search:
                 yield "another leads, and the process goes on", lost._replace(rival=state.generation, rival_age=0)
 
     def run(self, starts):
-        """Explore everything that is reachable within the budgets of the start states, and was not explored before.
+        """Explore all new states that are reachable within the budgets of the initial states.
 
         Returns:
-            A Result; its counterexample is a shortest one in steps.
+            The result. Its counterexample, if any, has the fewest possible steps.
         """
         begun, passes, known = time.process_time(), self._passes.made, len(self._parents)
-        result = Result()
-        gc.disable()  # states are kept on purpose, and the collector would look through all of them again and again
+        result = SearchResult()
+        gc.disable()  # States are kept on purpose, and the collector would scan all of them repeatedly.
         try:
             for label, state in starts:
-                self._meet(state, None, label)
+                self._visit(state, None, label)
             self._explore(result, begun + self._max_seconds)
-        except _Found as found:
+        except _Counterexample as found:
             result.rule, result.counterexample = found.rule, found.path
         finally:
             gc.enable()
@@ -271,7 +273,7 @@ class Search:
         return result
 
     def _explore(self, result, until):
-        look_at = len(self._next) + 500
+        next_check = len(self._next) + 500
         while self._queue:
             if time.process_time() > until:
                 result.complete = False
@@ -280,19 +282,19 @@ class Search:
             try:
                 for number, (label, step) in enumerate(self._steps(state)):
                     result.transitions += 1
-                    after = self._meet(step.canonical(), state, label)
+                    after = self._visit(step.canonical(), state, label)
                     if number == 0:
                         self._next[state] = (label, after)
-            except world.Broken as broken:
-                raise _Found(broken.rule, self._path(state, [broken.label])) from broken
-            if len(self._next) >= look_at:
-                look_at += look_at // 4  # each look goes over all states again
-                self._check_ends()
-        self._check_ends()
+            except world.InvariantViolation as broken:
+                raise _Counterexample(broken.rule, self._path(state, [broken.label])) from broken
+            if len(self._next) >= next_check:
+                next_check += next_check // 4  # Each check visits all states, so check less often as they grow.
+                self._check_final_states()
+        self._check_final_states()
 
-    def _meet(self, state, before, label):
-        """The state itself, which is to be explored, or one met before that covers it."""
-        met = self._met.setdefault(state.system, [])
+    def _visit(self, state, before, label):
+        """Return a known state that covers this one. Otherwise queue this state and return it."""
+        met = self._visited.setdefault(state.system, [])
         for other in met:
             if other.covers(state):
                 return other
@@ -301,24 +303,24 @@ class Search:
         self._queue.append(state)
         return state
 
-    def _check_ends(self):
-        """Raise if a run of due steps does not come to rest, or rests where it may not."""
+    def _check_final_states(self):
+        """Raise if a run of default steps does not converge or ends in an invalid state."""
         for start in self._parents:
             path, index, state = [], {}, start
-            while state is not None and state not in self._rested and state not in index:
+            while state is not None and state not in self._converged and state not in index:
                 index[state] = len(path)
                 path.append(state)
                 state = self._next[state][1] if state in self._next else None
             if state is None:
-                continue  # it runs into what is not explored yet
+                continue  # The run reaches a state that is not explored yet.
             if state in index:
-                why = rules.at_rest(path[index[state] :])
-                if why:
-                    raise _Found(why, self._path(start, [self._next[entry][0] for entry in path]))
-            self._rested.update(path)
+                violation = invariants.check_final_state(path[index[state] :])
+                if violation:
+                    raise _Counterexample(violation, self._path(start, [self._next[entry][0] for entry in path]))
+            self._converged.update(path)
 
     def _path(self, state, tail):
-        """What led to a state, and went on from there, for people."""
+        """Return the step labels from the initial state to `state`, followed by `tail`."""
         labels = []
         while state is not None:
             state, label = self._parents[state]

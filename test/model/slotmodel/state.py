@@ -1,4 +1,4 @@
-"""A state of the search: everything that can make a difference later, and nothing else."""
+"""A state of the search, and its reduction to a canonical form without irrelevant differences."""
 
 from __future__ import annotations
 
@@ -10,43 +10,43 @@ from homelab_api import names
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
-from slotmodel.stored import (
+from slotmodel.object_store import (
+    CORRUPT,
     DATED,
     NODE_OLD,
     NOW,
-    PAID_OLD,
     REQUESTS,
-    SPOILT,
+    SHUTDOWN_OLD,
     TICK,
     Stored,
     age_of,
     by_kind,
-    instant,
-    remembered,
+    memoized,
     store,
+    timestamp_ago,
 )
 
 if TYPE_CHECKING:
-    from slotmodel.hours import Hours
+    from slotmodel.schedule_clock import WindowState
 
-LIMIT_RIVAL = 2
-"""Ticks within which a leader that lost its lease finds out."""
-LIMIT_SUSPENDED = 4
-"""Ticks after which a suspended pass of an earlier leader is taken for dead."""
+STALE_LEADER_TICKS = 2
+"""Ticks within which a leader notices that it lost its Lease."""
+MAX_PAUSE_TICKS = 4
+"""Ticks after which a former leader's paused reconcile counts as dead."""
 
 
-class Suspended(NamedTuple):
-    """A pass that stopped in its middle: a paused leader, or a thread that got no turn.
+class PausedReconcile(NamedTuple):
+    """A reconcile that is paused because its process or thread is not running.
 
     Attributes:
-        which: the pass.
-        view: what its caches showed.
-        past: ((kind, name), answer), and age in ticks, of each API call that it made.
-        age: ticks since it began.
-        memory: what its process knew of the kubelet when it began.
-        generation: lease transitions of its process.
-        armed: it asked the API server last, and its next call is the release that it asked about.
-        hours: of the slot's schedule, when it began.
+        which: The name of the reconcile.
+        view: The objects in its caches.
+        past: (((kind, name), response), age in ticks) for each API call so far.
+        age: Ticks since it began.
+        memory: Its process's heartbeat memory when it began.
+        generation: Lease transitions of its process.
+        armed: Whether it has finished the uncached check and its next call is the write.
+        hours: The window state when it began.
     """
 
     which: str
@@ -56,7 +56,7 @@ class Suspended(NamedTuple):
     memory: tuple
     generation: int
     armed: bool
-    hours: Hours | None
+    hours: WindowState | None
 
     def older(self):
         return self._replace(
@@ -84,15 +84,15 @@ def _older(answer):
 
 
 def _without_jobs(objects):
-    """Instants that are compared with those of Jobs, and with nothing else, are all the same while there is none."""
+    """Normalize the timestamps that are only compared with Jobs. For use when no Job exists."""
     paid = next(entry for entry in objects if entry.kind == "Node").paid
     boots = any(entry.kind == "NodeClaim" and not entry.begun for entry in objects)
 
     def node_age(age):
-        """Whether it is older than the proof that its machine went off; the rest matters to boots alone."""
+        """Keep whether the Node predates the confirmed power-off. The exact age matters only during a startup."""
         if paid is not None and age >= paid:
-            return PAID_OLD
-        oldest = NODE_OLD if paid is None else min(paid, PAID_OLD) - 1
+            return SHUTDOWN_OLD
+        oldest = NODE_OLD if paid is None else min(paid, SHUTDOWN_OLD) - 1
         return min(age, oldest) if boots else oldest
 
     aged = {
@@ -104,13 +104,13 @@ def _without_jobs(objects):
 
 
 RETURN_OLD = 3
-"""Ticks after which a return is long ago."""
+"""Ticks after which the exact time of a return no longer matters."""
 LOCK_WINDOW = 2
-"""Ticks within which it matters when a claim was made, as long as its boot is not over."""
+"""Ticks for which the creation time of a booting claim matters."""
 
 
-def _in_order(objects):
-    """Of claims whose age does not matter any more only their order is kept."""
+def _normalize_claim_ages(objects):
+    """Keep only the relative order of claims whose exact age no longer matters."""
     claims = sorted((entry for entry in objects if entry.kind == "NodeClaim"), key=lambda entry: -entry.age)
     oldest = LOCK_WINDOW + len({entry.age for entry in claims})
     changed, before, rank = {}, None, oldest + 1
@@ -118,7 +118,7 @@ def _in_order(objects):
         if claim.age != before:
             before, rank = claim.age, rank - 1
         if claim.age <= rank and not claim.begun:
-            break  # younger ones could overtake it
+            break  # Younger claims could otherwise overtake this one.
         changed[claim] = claim.aged(rank)
     return tuple(changed.get(entry, entry) for entry in objects) if changed else objects
 
@@ -127,10 +127,10 @@ _NUMBERED = re.compile(r"s-shutdown-(\d+)")
 
 
 def _renumbered(objects):
-    """Numbers of shutdowns only have an order: the ones that are still named are counted anew from 1."""
+    """Renumber the shutdown Jobs that are still referenced from 1, keeping their order."""
     slot = next(entry for entry in objects if entry.kind == "Node")
-    told = slot.body["metadata"].get("annotations", {}).get(names.ANNOTATION_SHUTDOWN_SEQ, "0")
-    last = int(told) if told != SPOILT else 0
+    sequence = slot.body["metadata"].get("annotations", {}).get(names.ANNOTATION_SHUTDOWN_SEQ, "0")
+    last = int(sequence) if sequence != CORRUPT else 0
     if last <= 1:
         return objects
     named = {int(number) for entry in objects for number in _NUMBERED.findall(entry.text)} | {last}
@@ -141,41 +141,41 @@ def _renumbered(objects):
 
 
 CLAIM_NAMES = ("s-p", "s-q", "s-r")
-"""Names that claims of schedules have in turn: never more of them are there at once."""
+"""Names that schedule claims use in rotation. No more than three exist at once."""
 _CLAIM = re.compile(r"\bs-[pqr]\b")
 
 
-def _next_called_first(state):
-    """Names of a schedule's claims only follow each other: the one that ended last is called by the first name."""
+def _normalize_claim_names(state):
+    """Rotate the names of schedule claims so that the last ended claim has the first name."""
     last = by_kind(state.objects)["Node"][0].body["status"].get("lastClaim", {}).get("name")
     turn = CLAIM_NAMES.index(last) if last in CLAIM_NAMES else 0
     if not turn:
         return state
     return state._replace(
-        objects=_all_called(state.objects, turn),
-        asked=frozenset(_called(name, turn) for name in state.asked),
-        stopped=(_called(state.stopped[0], turn), state.stopped[1]) if state.stopped else (),
+        objects=_rotate_object_names(state.objects, turn),
+        asked=frozenset(_rotate_names(name, turn) for name in state.asked),
+        stopped=(_rotate_names(state.stopped[0], turn), state.stopped[1]) if state.stopped else (),
     )
 
 
-def _called(text, turn):
-    """A text with the names of claims so many places further."""
+def _rotate_names(text, turn):
+    """Rotate the claim names in `text` back by `turn` positions."""
     return _CLAIM.sub(lambda found: CLAIM_NAMES[CLAIM_NAMES.index(found.group()) - turn], text)
 
 
-@remembered
-def _all_called(objects, turn):
-    renamed = (store(entry.kind, json.loads(_called(entry.text, turn))) for entry in objects)
+@memoized
+def _rotate_object_names(objects, turn):
+    renamed = (store(entry.kind, json.loads(_rotate_names(entry.text, turn))) for entry in objects)
     return tuple(sorted(renamed, key=lambda entry: entry.key))
 
 
-@remembered
-def _plain(objects):
-    """Objects without what nobody can compare with any more, and the uids of their claims."""
+@memoized
+def _canonical_objects(objects):
+    """Return the canonical objects and the entries of `State.asked` that are still relevant."""
     plain = tuple(entry.settled for entry in objects)
     if not any(entry.kind == "Job" for entry in plain):
         plain = _without_jobs(plain)
-    plain = _by_whom(_long_returned(_renumbered(_in_order(plain))), objects)
+    plain = _normalize_node_times(_cap_return_age(_renumbered(_normalize_claim_ages(plain))), objects)
     known = {entry.uid for entry in plain if entry.kind == "NodeClaim"}
     if any(entry.kind == "ScheduledMachine" for entry in plain):
         named = {text for text in (*REQUESTS, DATED) if any(text in entry.text for entry in plain)}
@@ -183,65 +183,69 @@ def _plain(objects):
     return objects if plain == objects else plain, frozenset(known)
 
 
-def _by_whom(objects, aged):
-    """When the machine came up matters where somebody works at it, and if that was after our last word.
+def _normalize_node_times(objects, aged):
+    """Keep only the Node timestamps that are needed to detect a manual power-on.
 
-    So node and readiness are kept as younger than what a slot remembers longest.
+    They matter if the machine has an owner and came up after the last shutdown or return.
 
     Args:
-        objects: so far.
-        aged: the same ones, with the ages that they really have.
+        objects: The objects as normalized so far.
+        aged: The same objects with their real ages.
     """
     node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
     if node is None:
         return objects
-    ours = _last_word(objects) if _owned(objects) else None
+    operation_age = _ticks_since_last_operation(objects) if _owned(objects) else None
     ready = node.body["status"]["conditions"][0]
-    kept = {key: told for key, told in ready.items() if key != "lastTransitionTime"}
-    if ours is not None and "lastTransitionTime" in ready and age_of(ready["lastTransitionTime"]) < ours:
-        kept["lastTransitionTime"] = instant(min(age_of(ready["lastTransitionTime"]), RETURN_OLD - 1))
+    kept = {key: value for key, value in ready.items() if key != "lastTransitionTime"}
+    if (
+        operation_age is not None
+        and "lastTransitionTime" in ready
+        and age_of(ready["lastTransitionTime"]) < operation_age
+    ):
+        kept["lastTransitionTime"] = timestamp_ago(min(age_of(ready["lastTransitionTime"]), RETURN_OLD - 1))
     after = node if kept == ready else store(node.kind, {**node.body, "status": {"conditions": [kept]}})
-    born = next(entry for entry in aged if entry.kind == "CoreNode").age
-    if ours is not None and born < ours <= after.age:
-        after = after.aged(min(born, RETURN_OLD - 1))
+    node_age = next(entry for entry in aged if entry.kind == "CoreNode").age
+    if operation_age is not None and node_age < operation_age <= after.age:
+        after = after.aged(min(node_age, RETURN_OLD - 1))
     return objects if after is node else tuple(after if entry is node else entry for entry in objects)
 
 
 def _owned(objects):
-    """Whether somebody works at the machine."""
+    """Return whether the machine has an owner."""
     return any(
         entry.body["spec"].get("killIfCommands") for entry in objects if entry.kind in ("Node", "ScheduledMachine")
     )
 
 
-def _last_word(objects):
-    """Ticks since the last shutdown ended, or the last return was over; None without either."""
+def _ticks_since_last_operation(objects):
+    """Return the ticks since the last shutdown or return ended, or None if there was neither."""
     slot = next(entry for entry in objects if entry.kind == "Node")
-    marks = slot.body["metadata"]["annotations"]
-    told = [ShutdownRecord.read(slot.model).ended_at, return_grace_end(slot.model)]
-    told += [job_ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
-    ages = [round((NOW - at).total_seconds() / TICK) for at in told if at is not None]
-    if names.ANNOTATION_POWER_DEBT in marks and slot.paid is not None:
+    annotations = slot.body["metadata"]["annotations"]
+    end_times = [ShutdownRecord.read(slot.model).ended_at, return_grace_end(slot.model)]
+    end_times += [job_ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
+    ages = [round((NOW - at).total_seconds() / TICK) for at in end_times if at is not None]
+    if names.ANNOTATION_POWER_DEBT in annotations and slot.paid is not None:
         ages.append(slot.paid)
     return min(ages, default=None)
 
 
-def _long_returned(objects):
-    """When the machine was given back matters to claims that boot, and for a while to who switches it on."""
+def _cap_return_age(objects):
+    """Cap the age of the last return unless a startup is in progress."""
     slot = next(entry for entry in objects if entry.kind == "Node")
-    marks = slot.body["metadata"]["annotations"]
-    until = marks.get(names.ANNOTATION_RETURN_UNTIL)
+    annotations = slot.body["metadata"]["annotations"]
+    until = annotations.get(names.ANNOTATION_RETURN_UNTIL)
     boots = any(entry.kind == "NodeClaim" and not entry.begun for entry in objects)
     if until is None or boots or age_of(until) <= RETURN_OLD:
         return objects
-    kept = {**marks, names.ANNOTATION_RETURN_UNTIL: instant(RETURN_OLD)}
+    kept = {**annotations, names.ANNOTATION_RETURN_UNTIL: timestamp_ago(RETURN_OLD)}
     after = store(slot.kind, {**slot.body, "metadata": {**slot.body["metadata"], "annotations": kept}})
     return tuple(after if entry is slot else entry for entry in objects)
 
 
-@remembered
+@memoized
 def _looks_ready(objects):
-    """Whether there is a node that says that it is Ready."""
+    """Return whether a Node reports Ready."""
     nodes = by_kind(objects).get("CoreNode", ())
     return any(node.body["status"]["conditions"][0]["status"] == "True" for node in nodes)
 
@@ -250,10 +254,10 @@ _LEADER = re.compile(r"\bm(\d+)/\1\b")
 
 
 def _leaders_in_order(state):
-    """Of leaders only their order matters: of the present one, a rival, and the one whose lock the slot has."""
+    """Renumber the current leader, the stale leader and the lock holder from 0, keeping their order."""
     slot = next(entry for entry in state.objects if entry.kind == "Node")
     if names.ANNOTATION_LOCK_SEEN in slot.body["metadata"]["annotations"]:
-        return state  # That one holds the lock's owner in another form.
+        return state  # This annotation stores the lock holder in a form that is not renumbered.
     holders = {int(number) for number in _LEADER.findall(slot.text)}
     named = sorted(holders | {state.generation} | ({state.rival} if state.rival is not None else set()))
     new = {old: place for place, old in enumerate(named)}
@@ -278,31 +282,31 @@ def _renamed(entry, new, last):
 
 
 class State(NamedTuple):
-    """One state.
+    """One state of the model.
 
     Attributes:
-        objects: what the API server stores, by kind and name.
-        power: whether the machine is truly on.
-        silent: ticks since its kubelet ran last, at most 2, as long as a Ready node does not know of it.
-        generation: lease transitions of the leader.
-        monitoring: whether the leader follows the slot's operation.
-        memory: what the leader knows of the kubelet.
-        suspended: a pass that stopped in its middle.
-        rival: lease transitions of an earlier leader that does not know yet that it lost; it makes whole passes.
-        rival_age: ticks since it lost.
-        frozen: parts of the world that get no turn.
-        stopped: (uid of the asker, ticks since) of the power-off that a Job of ours sent last; () after a while.
-        hours: of the slot's schedule; None for a slot that follows no clock.
-        asked: claims whose power-on was released already, requests for which a schedule was switched off, and whether
-            the machine returned by itself since somebody enabled its schedule.
-        made: claims that exist or existed.
-        at_work: its owner switched the machine on while it was nobody else's, and has not left it to anybody.
-        meddled: somebody switched the machine by hand.
-        lied: a shutdown script reported success and did nothing.
-        spotless: nothing has gone wrong yet.
-        intents: how many more times people change their minds.
-        faults: how many more things go wrong.
-        hands: how many more times somebody lays hands on objects and marks of ours.
+        objects: The objects in the API server, sorted by kind and name.
+        power: Whether the machine is really on.
+        silent: Ticks since the kubelet last ran, at most 2. Tracked only while the Node is Ready.
+        generation: Lease transitions of the current leader.
+        monitoring: Whether the leader's Job monitor is following the slot.
+        memory: The leader's heartbeat memory.
+        suspended: A paused reconcile.
+        rival: Generation of a former leader that still reconciles because it has not noticed losing the Lease.
+        rival_age: Ticks since it lost the Lease.
+        frozen: Cluster components that are stalled.
+        stopped: (requester UID, ticks since) of a recent power-off by a Job, or ().
+        hours: The window state, or None without a schedule.
+        asked: History: claims whose startup Job was unsuspended, requests that disabled a schedule, and an automatic
+            return since the schedule was enabled.
+        made: Names of the claims that exist or existed.
+        at_work: Whether the owner powered the idle machine on and is still using it.
+        meddled: Whether a user powered the machine on or off manually.
+        lied: Whether a shutdown script reported success without doing anything.
+        spotless: Whether no fault has happened yet.
+        intents: Remaining budget of user actions.
+        faults: Remaining budget of faults.
+        hands: Remaining budget of manual changes.
     """
 
     objects: tuple[Stored, ...]
@@ -311,12 +315,12 @@ class State(NamedTuple):
     generation: int = 0
     monitoring: bool = False
     memory: tuple = ()
-    suspended: Suspended | None = None
+    suspended: PausedReconcile | None = None
     rival: int | None = None
     rival_age: int = 0
     frozen: frozenset = frozenset()
     stopped: tuple = ()
-    hours: Hours | None = None
+    hours: WindowState | None = None
     asked: frozenset = frozenset()
     made: frozenset = frozenset()
     at_work: bool = False
@@ -329,11 +333,14 @@ class State(NamedTuple):
 
     @property
     def system(self):
-        """What decides about all that happens by itself; the rest says what else may, and what is held against it."""
-        return self[:_OF_SYSTEM]
+        """The fields that determine the default steps, without history and budgets."""
+        return self[:_SYSTEM_FIELD_COUNT]
 
     def covers(self, other):
-        """Whether a state of the same system can do all that this one can, and is excused for no more than this one."""
+        """Return whether exploring this state makes `other` redundant, given the same `system`.
+
+        This state must allow all the steps of `other` and be checked at least as strictly.
+        """
         return (
             self.intents >= other.intents
             and self.faults >= other.faults
@@ -348,17 +355,17 @@ class State(NamedTuple):
 
     @property
     def departed(self):
-        """Whether the slot is gone, and with it all that the search is about but its owner's veto."""
+        """Whether the slot has been deleted."""
         return "Node" not in by_kind(self.objects)
 
     def canonical(self):
-        """The state without what nobody can compare with any more."""
+        """Return the state without differences that cannot affect later steps."""
         if self.departed:
             left = tuple(entry for entry in self.objects if entry.kind in ("CoreNode", "NodeReclaim"))
             return State(objects=tuple(entry.settled for entry in left), power=self.power, silent=0)
         if self.suspended is not None:
             return self
-        objects, known = _plain(self.objects)
+        objects, known = _canonical_objects(self.objects)
         asked = self.asked & known if self.asked else self.asked
         silent = 0 if self.power or not _looks_ready(objects) else self.silent
         state = self
@@ -366,12 +373,12 @@ class State(NamedTuple):
             state = self._replace(objects=objects, asked=asked, silent=silent)
         if state.generation:
             state = _leaders_in_order(state)
-        return state if state.hours is None else _next_called_first(state)
+        return state if state.hours is None else _normalize_claim_names(state)
 
     def passes(self):
-        """The passes that the leader makes, in the order in which they have their turn.
+        """Return the leader's reconciles in the order in which they run.
 
-        No queue gives a key to two workers: while one of its threads pauses in a pass, that pass is not made again.
+        A paused reconcile is left out, because a work queue never gives one key to two workers.
         """
         stopped = self.suspended
         paused = stopped.which if stopped is not None and stopped.generation == self.generation else ""
@@ -396,7 +403,7 @@ class State(NamedTuple):
         return by_kind(self.objects).get(kind, ())
 
     def put(self, *changes):
-        """With objects stored, or removed if given as (kind, name)."""
+        """Return the state with objects stored, or removed if given as (kind, name)."""
         world = {entry.key: entry for entry in self.objects}
         for change in changes:
             if not isinstance(change, Stored):
@@ -410,5 +417,5 @@ class State(NamedTuple):
         return self._replace(objects=tuple(world[key] for key in sorted(world)))
 
 
-_OF_SYSTEM = State._fields.index("asked")
-"""How many of the fields, the first ones, make up the system."""
+_SYSTEM_FIELD_COUNT = State._fields.index("asked")
+"""Number of leading fields that make up `State.system`."""

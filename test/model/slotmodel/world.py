@@ -1,27 +1,27 @@
-"""Everything around the product: machine, kubelet, Job controller, garbage collector, node lifecycle, people, time.
+"""The operator's environment: machine, kubelet, Kubernetes controllers, users and time.
 
-A *step* is (label, state). `due` gives the one step that happens next when nothing is in anybody's way; the other
-functions give what people and bad luck may do instead.
+A step is a (label, state) pair. `default_step` returns what happens next without interference. `intents` and `faults`
+yield the alternatives.
 """
 
 from __future__ import annotations
 
 from homelab_api import names
-from slotmodel import owner, rules, schedules
+from slotmodel import invariants, owner, schedules
+from slotmodel.fake_api import NAMESPACE, NODE, SLOT
+from slotmodel.object_store import TICK, age_of, store, timestamp_ago
 from slotmodel.objects import claim, is_ready, node, with_ready
-from slotmodel.product import JOB_TTL, NODE_LAG, SETTINGS, SILENT_AFTER
-from slotmodel.stage import NAMESPACE, NODE, SLOT
-from slotmodel.state import LIMIT_RIVAL
-from slotmodel.stored import TICK, age_of, instant, store
+from slotmodel.state import STALE_LEADER_TICKS
+from slotmodel.system_under_test import JOB_TTL, NODE_LAG, SETTINGS, SILENT_AFTER
 
-PARTS = ("gc", "jobs", "pods", "kubelet", "nodes")
-"""Parts of the world that can be slow: garbage collector, Job controller, scripts, kubelet, node lifecycle."""
+COMPONENTS = ("gc", "jobs", "pods", "kubelet", "nodes")
+"""Components that can stall: garbage collector, Job controller, scripts, kubelet, node lifecycle controller."""
 OUTCOMES = ("works", "lies", "fails", "works, then fails")
-"""What a script can do: the command and success, success alone, failure alone, the command and failure."""
+"""Script results. "works" sends the power command. "lies" reports success without sending it."""
 
 
-class Broken(Exception):  # noqa: N818 - a result
-    """A rule does not hold."""
+class InvariantViolation(Exception):  # noqa: N818 - a result
+    """An invariant is violated."""
 
     def __init__(self, rule, label):
         super().__init__(rule)
@@ -29,11 +29,8 @@ class Broken(Exception):  # noqa: N818 - a result
         self.label = label
 
 
-# --- what happens by itself ------------------------------------------------------------------------------------------
-
-
-def due(state):
-    """The next step of the world around the product, None if it has nothing to do."""
+def default_step(state):
+    """Return the environment's next step, or None if it has nothing to do."""
     for part, step in (("gc", _gc), ("jobs", _jobs), ("pods", _pods), ("kubelet", _kubelet), ("nodes", _nodes)):
         if part not in state.frozen:
             found = step(state)
@@ -44,7 +41,7 @@ def due(state):
 
 def _gc(state):
     if "pods" in state.frozen:
-        return None  # nobody answers on the node where the pod runs
+        return None  # The node that runs the pod is not responding.
     jobs = {entry.uid for entry in state.all("Job")}
     for pod in state.all("Pod"):
         orphan = not pod.body["job"]
@@ -66,7 +63,7 @@ def _jobs(state):
             continue
         started = job.body["status"].get("startTime")
         if started is None:
-            after = store("Job", {**job.body, "status": {"startTime": instant()}})
+            after = store("Job", {**job.body, "status": {"startTime": timestamp_ago()}})
             return f"Job {job.name} starts a pod", state.put(after, _pod(job))
         if pod is not None and "result" in pod.body:
             status = {**job.body["status"], **_ended(pod.body["result"])}
@@ -95,37 +92,37 @@ def _pod(job):
                 "labels": {
                     "controller-uid": job.uid,
                     names.LABEL_NODE: SLOT,
-                    names.LABEL_JOB_TYPE: rules.kind_of(job.model),
+                    names.LABEL_JOB_TYPE: invariants.job_type(job.model),
                 },
                 "ownerReferences": [job.model.owner_reference(controller=True).to_json()],
             },
             "status": {"phase": "Running", "containerStatuses": [{"name": "power", "state": {"running": {}}}]},
             "job": job.uid,
-            "owner": rules.owner_uid(job.model),
-            "by hand": not _released(job),
+            "owner": invariants.owner_uid(job.model),
+            "by hand": not _is_unsuspended_by_operator(job),
         },
     )
 
 
-def _released(job):
-    """Whether the Job runs because of a release: a Job that says who it is says so of its release, too."""
+def _is_unsuspended_by_operator(job):
+    """Return whether the operator, and not a user, unsuspended the Job."""
     template = job.body["spec"].get("template")
     return template is None or names.ANNOTATION_RELEASED in template["metadata"]["annotations"]
 
 
 def _terminating(pod):
-    metadata = {**pod.body["metadata"], "deletionTimestamp": instant()}
+    metadata = {**pod.body["metadata"], "deletionTimestamp": timestamp_ago()}
     return store("Pod", {**pod.body, "metadata": metadata})
 
 
 def _ended(result):
     if result == "Complete":
-        return {"completionTime": instant(), "conditions": [{"type": "Complete", "status": "True"}]}
+        return {"completionTime": timestamp_ago(), "conditions": [{"type": "Complete", "status": "True"}]}
     reason = {"reason": "DeadlineExceeded"} if result == "DeadlineExceeded" else {}
-    # The Job controller counts the pod that failed, or that it stopped, with the end.
+    # The Job controller counts the failed or stopped pod in the same update that ends the Job.
     return {
         "failed": 1,
-        "conditions": [{"type": "Failed", "status": "True", "lastTransitionTime": instant(), **reason}],
+        "conditions": [{"type": "Failed", "status": "True", "lastTransitionTime": timestamp_ago(), **reason}],
     }
 
 
@@ -137,29 +134,29 @@ def _pods(state):
 
 
 def run_script(state, pod, outcome):
-    """The script of a pod runs to its end."""
+    """Return the step in which a pod's script finishes with `outcome`."""
     kind = pod.body["metadata"]["labels"][names.LABEL_JOB_TYPE]
     label = f"pod {pod.name} runs: {outcome}"
     after = state.put(store("Pod", {**pod.body, "result": "Failed" if outcome.endswith("fails") else "Complete"}))
     if kind == names.JOB_TYPE_RECLAIM:
-        return label, after  # It takes the machine out of its cluster, and leaves its power alone.
+        return label, after  # A reclaim Job removes the machine from the cluster and does not change its power state.
     if outcome.startswith("works"):
         on = kind == names.JOB_TYPE_STARTUP
         if pod.body["by hand"]:
-            after = after._replace(meddled=True)  # as if they had pressed the button
+            after = after._replace(meddled=True)  # Equivalent to a user pressing the power button.
         else:
-            broken = rules.at_command(state, pod)
+            broken = invariants.check_power_command(state, pod)
             if broken:
-                raise Broken(broken, label)
+                raise InvariantViolation(broken, label)
             after = after._replace(stopped=() if on else (pod.body["owner"], 0))
-        after = switch(after, on=on)
+        after = set_power(after, on=on)
     elif outcome == "lies" and kind == names.JOB_TYPE_SHUTDOWN:
         after = after._replace(lied=True)
     return label, after
 
 
-def switch(state, *, on):
-    """Press the power button."""
+def set_power(state, *, on):
+    """Set the machine's real power state."""
     if state.power == on:
         return state
     return state._replace(power=on, silent=0, at_work=state.at_work and on)
@@ -184,10 +181,10 @@ def _nodes(state):
 
 
 def tick(state, *, missed=False):
-    """Time passes; `missed`: before the manager had its turn."""
-    broken = rules.at_tick(state, missed=missed)
+    """Advance time by one tick. `missed` means that the operator did not run first."""
+    broken = invariants.check_tick(state, missed=missed)
     if broken:
-        raise Broken(broken, "time passes")
+        raise InvariantViolation(broken, "time passes")
     objects = []
     for entry in state.objects:
         later = entry.older
@@ -195,23 +192,23 @@ def tick(state, *, missed=False):
             continue
         objects.append(later)
     present = state.find("CoreNode", NODE)
-    # What was seen of a kubelet is forgotten when its node is Ready or gone: the observation controller needs no tick.
+    # The observation controller clears the heartbeat memory as soon as the Node is Ready or gone.
     memory = state.memory if present is not None and not is_ready(present) else ()
     if memory:
         same, age, changed, unknown = memory
         same = same and not state.power
         memory = (same, min(SILENT_AFTER, age + 1) if same else 0, same and changed, unknown)
     suspended = state.suspended.older() if state.suspended else None
-    asker, ago = state.stopped or ("", 0)
+    requester, ago = state.stopped or ("", 0)
     return "time passes", state._replace(
         objects=tuple(objects),
         silent=0 if state.power else min(2, state.silent + 1),
-        hours=schedules.older(state, missed=missed),
+        hours=schedules.after_tick(state, missed=missed),
         memory=memory,
         suspended=suspended,
-        stopped=(asker, ago + 1) if state.stopped and ago + 1 < SETTINGS.off_settle / TICK else (),
-        rival=None if state.rival_age + 1 >= LIMIT_RIVAL else state.rival,
-        rival_age=state.rival_age + 1 if state.rival is not None and state.rival_age + 1 < LIMIT_RIVAL else 0,
+        stopped=(requester, ago + 1) if state.stopped and ago + 1 < SETTINGS.off_settle / TICK else (),
+        rival=None if state.rival_age + 1 >= STALE_LEADER_TICKS else state.rival,
+        rival_age=state.rival_age + 1 if state.rival is not None and state.rival_age + 1 < STALE_LEADER_TICKS else 0,
     )
 
 
@@ -226,23 +223,22 @@ def _end_age(job):
 
 
 def _has_work(state, part):
-    """Whether it makes a difference that a part loses its turn, or gets it back, now and not a step later."""
+    """Return whether stalling or resuming the component would have an effect now."""
     if part == "jobs":
         return _jobs(state) is not None or any(_end_age(job.older) >= JOB_TTL for job in state.all("Job"))
     if part == "pods":
-        return _pods(state) is not None or _gc(state) is not None  # without a node's answer no pod is cleared away
+        # Pods are not removed while their node is unresponsive.
+        return _pods(state) is not None or _gc(state) is not None
     return {"gc": _gc, "kubelet": _kubelet, "nodes": _nodes}[part](state) is not None
 
 
-# --- what people do --------------------------------------------------------------------------------------------------
-
-
 def intents(state):
-    """Changes of mind: new claims, deletes, the owner takes the machine and gives it back."""
+    """Yield the window change and the user actions on claims, schedules and reclaims."""
     if state.all(schedules.KIND):
-        yield schedules.turned(state)
+        yield schedules.toggle_window(state)
     for label, after in _claims(state) if state.hours is None else schedules.intents(state):
-        yield label, after._replace(at_work=False)  # whoever has a say in the machine decides about it from now on
+        # A claim or schedule change ends the owner's exclusive use of the machine.
+        yield label, after._replace(at_work=False)
     yield from owner.intents(state)
 
 
@@ -252,7 +248,7 @@ def _claims(state):
         if found is None:
             if name not in state.made and (name == "a" or "a" in state.made):
                 yield f"claim {name} is made", state.put(claim(name))._replace(made=state.made | {name})
-        elif not found.model.deleting and found.model.live:
+        elif not found.model.deleting and found.model.run_for:
             yield f"claim {name} is deleted", _deleted(state, found)
 
 
@@ -260,15 +256,12 @@ def _deleted(state, found):
     metadata = found.body["metadata"]
     if not metadata.get("finalizers"):
         return state.put(found.key)
-    return state.put(store("NodeClaim", {**found.body, "metadata": {**metadata, "deletionTimestamp": instant()}}))
-
-
-# --- what goes wrong -------------------------------------------------------------------------------------------------
+    return state.put(store("NodeClaim", {**found.body, "metadata": {**metadata, "deletionTimestamp": timestamp_ago()}}))
 
 
 def faults(state):
-    """Bad luck around the product."""
-    for part in PARTS:
+    """Yield the possible failures of the environment."""
+    for part in COMPONENTS:
         if part not in state.frozen and _has_work(state, part):
             yield f"{part} get no turn", state._replace(frozen=state.frozen | {part})
     for pod in state.all("Pod"):
@@ -278,27 +271,27 @@ def faults(state):
     yield from deletions(state)
     present = state.find("CoreNode", NODE)
     if present is not None and is_ready(present) and state.power:
-        sick = state.put(with_ready(present, "False"))
-        yield "the kubelet is alive but not ready", sick._replace(frozen=state.frozen | {"kubelet"})
-        mute = state.put(with_ready(present, "Unknown", "NodeStatusNeverUpdated"))
-        yield "the node's status is lost, and its kubelet's refused", mute._replace(frozen=state.frozen | {"kubelet"})
-    yield "somebody presses the power button", switch(state, on=not state.power)._replace(meddled=True)
+        not_ready = state.put(with_ready(present, "False"))
+        yield "the kubelet is alive but not ready", not_ready._replace(frozen=state.frozen | {"kubelet"})
+        status_unknown = state.put(with_ready(present, "Unknown", "NodeStatusNeverUpdated"))
+        yield (
+            "the node's status is lost, and its kubelet's refused",
+            status_unknown._replace(frozen=state.frozen | {"kubelet"}),
+        )
+    yield "somebody presses the power button", set_power(state, on=not state.power)._replace(meddled=True)
     yield tick(state, missed=True)
 
 
 def deletions(state):
-    """Somebody deletes a Job.
-
-    Not one whose command was sent a moment ago, while nothing else on the slot says so any more.
-    """
+    """Yield Job deletions, except for a Job that is the only record of a recent power-off."""
     known = names.ANNOTATION_SHUTDOWN_LEDGER in state.find("Node", SLOT).body["metadata"]["annotations"]
     for job in state.all("Job"):
-        if known or not state.stopped or rules.kind_of(job.model) == names.JOB_TYPE_STARTUP:
+        if known or not state.stopped or invariants.job_type(job.model) == names.JOB_TYPE_STARTUP:
             yield f"somebody deletes Job {job.name}", state.put(job.key)
 
 
-def reliefs(state):
-    """What was slow gets its turn again, where it has work; costs nothing."""
+def recoveries(state):
+    """Yield the steps in which a stalled component resumes. They spend no budget."""
     for part in sorted(state.frozen):
         after = state._replace(frozen=state.frozen - {part})
         if _has_work(after, part):

@@ -1,4 +1,4 @@
-"""The CustomResourceDefinitions: what is committed is what the types say, and every value in it is bounded."""
+"""The committed CRDs match the Python models and follow the rules for structural schemas."""
 
 import importlib.util
 import json
@@ -16,7 +16,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, Node, SlotCondition
 ROOT = Path(__file__).resolve().parents[3]
 CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(?P<kind>\w+)"\)\]\.(?P<field>\w+)')
 CONDITIONS = {Group: GroupCondition, Node: SlotCondition, ScheduledMachine: MachineCondition}
-LOOSE = {
+UNBOUNDED_FIELDS = {
     f"ScheduledMachine.{path}"
     for path in (
         "spec.schedule.daysOfWeek",
@@ -42,10 +42,10 @@ LOOSE = {
         "status.appliedNodeTaints[].value",
     )
 }
-"""Without a bound, or nullable, because the kind is somebody else's and has none there (see test_five_spot_schema)."""
+"""Fields that are unbounded or nullable for compatibility with finos/5-spot. See test_five_spot_schema.py."""
 
 
-def load(name):
+def load_script(name):
     spec = importlib.util.spec_from_file_location(name, ROOT / "hack" / f"{name}.py")
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
@@ -53,7 +53,7 @@ def load(name):
 
 
 def schemas(node, path=""):
-    """Every schema in a CRD with its path."""
+    """Yield (path, schema) for a schema and everything nested in it."""
     yield path, node
     for name, child in node.get("properties", {}).items():
         yield from schemas(child, f"{path}.{name}")
@@ -63,39 +63,39 @@ def schemas(node, path=""):
         yield from schemas(node["additionalProperties"], f"{path}[*]")
 
 
-def roots():
+def root_schemas():
     for crd in definitions():
         for version in crd["spec"]["versions"]:
             yield crd["spec"]["names"]["kind"], version["schema"]["openAPIV3Schema"]
 
 
-def everything():
-    for kind, root in roots():
+def all_schemas():
+    for kind, root in root_schemas():
         for path, node in schemas(root):
             if path not in {".metadata", ".apiVersion", ".kind"}:
                 yield f"{kind}{path}", node
 
 
-def printed(kind, *, wide):
+def printer_columns(kind, *, wide):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == kind)
     columns = crd["spec"]["versions"][0]["additionalPrinterColumns"]
     return [column["name"] for column in columns if wide or not column.get("priority")]
 
 
 @pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
-def test_the_committed_files_are_what_the_types_say():
-    assert load("generate_crds").limit_mismatch_conditions() == [], (
+def test_committed_crds_are_up_to_date():
+    assert load_script("generate_crds").limit_mismatch_conditions() == [], (
         "run hack/generate_crds.py and commit what it writes"
     )
 
 
-def test_the_largest_of_them_leaves_room_for_what_kubectl_apply_keeps_of_it():
-    """An annotation with the whole object, and all annotations of an object together have 256 KiB."""
+def test_largest_crd_fits_in_last_applied_annotation():
+    """`kubectl apply` stores the whole object in an annotation, and annotations are limited to 256 KiB in total."""
     assert max(len(json.dumps(crd, separators=(",", ":"))) for crd in definitions()) < 160_000
 
 
-def test_the_generator_notices_a_file_that_was_edited_by_hand(tmp_path, monkeypatch):
-    generator = load("generate_crds")
+def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):
+    generator = load_script("generate_crds")
     monkeypatch.setattr(generator, "TARGET", tmp_path)
     assert generator.main() == 0
     assert generator.limit_mismatch_conditions() == []
@@ -112,16 +112,16 @@ def test_the_generator_notices_a_file_that_was_edited_by_hand(tmp_path, monkeypa
     assert generator.limit_mismatch_conditions() == []
 
 
-def test_the_generated_yaml_says_what_the_definitions_say():
-    texts = load("generate_crds").rendered()
+def test_generated_yaml_matches_definitions():
+    texts = load_script("generate_crds").rendered()
     assert [
         yaml.load(texts[f"{crd['spec']['group']}_{crd['spec']['names']['plural']}.yaml"], yaml.CSafeLoader)
         for crd in definitions()
     ] == definitions()
 
 
-def test_every_value_is_bounded_so_that_rules_have_a_cost():
-    for path, node in everything():
+def test_every_string_list_and_map_is_bounded():
+    for path, node in all_schemas():
         bounded = {
             "string": {"maxLength", "enum", "format"},
             "array": {"maxItems"},
@@ -130,15 +130,17 @@ def test_every_value_is_bounded_so_that_rules_have_a_cost():
             bounded = {"maxLength"}
         if "additionalProperties" in node:
             bounded = {"maxProperties"}
-        assert not bounded or bounded & node.keys() or path in LOOSE, path
+        assert not bounded or bounded & node.keys() or path in UNBOUNDED_FIELDS, path
 
 
-def test_no_rule_looks_into_a_value_without_a_bound():
-    """What a rule costs is reckoned from the bounds of what it reads; to ask whether a field is there costs nothing."""
-    for path, node in everything():
-        assert path not in LOOSE or "x-kubernetes-validations" not in node, path
+def test_no_cel_rule_reads_unbounded_value():
+    """The API server estimates a rule's cost from the bounds of the values it reads. `has()` is free."""
+    for path, node in all_schemas():
+        assert path not in UNBOUNDED_FIELDS or "x-kubernetes-validations" not in node, path
         below = {
-            re.split(r"[.\[]", loose.removeprefix(f"{path}."))[0] for loose in LOOSE if loose.startswith(f"{path}.")
+            re.split(r"[.\[]", loose.removeprefix(f"{path}."))[0]
+            for loose in UNBOUNDED_FIELDS
+            if loose.startswith(f"{path}.")
         }
         for rule in node.get("x-kubernetes-validations", []):
             read = re.sub(r"has\((self|oldSelf)[.\w]+\)", "", rule["rule"])
@@ -146,14 +148,14 @@ def test_no_rule_looks_into_a_value_without_a_bound():
 
 
 def test_every_schema_is_structural():
-    for path, node in everything():
+    for path, node in all_schemas():
         assert ("type" in node) != bool(node.get("x-kubernetes-int-or-string")), path
         assert not {"$ref", "allOf", "anyOf", "oneOf", "not"} & node.keys(), path
-        assert "nullable" not in node or path in LOOSE, path
+        assert "nullable" not in node or path in UNBOUNDED_FIELDS, path
 
 
-def test_every_list_says_how_writers_merge_it_and_its_keys_are_required():
-    for path, node in everything():
+def test_every_list_has_list_type_and_required_map_keys():
+    for path, node in all_schemas():
         if node.get("type") == "array":
             kind = node["x-kubernetes-list-type"]
             assert kind in {"atomic", "set", "map"}, path
@@ -161,34 +163,34 @@ def test_every_list_says_how_writers_merge_it_and_its_keys_are_required():
                 assert set(node["x-kubernetes-list-map-keys"]) <= set(node["items"]["required"]), path
 
 
-def test_every_field_is_described():
-    """The fields of a power driver once, wherever the driver may stand."""
-    for kind, root in roots():
+def test_every_field_has_description():
+    """A power driver can appear in several places. Its fields need a description in only one of them."""
+    for kind, root in root_schemas():
         fields = [
             (path, node)
             for path, node in schemas(root)
             if path.rpartition(".")[2].isidentifier() and path != ".metadata" and "[" not in path.rpartition(".")[2]
         ]
-        said = {tuple(path.split(".")[-2:]) for path, node in fields if node.get("description", "").strip()}
+        described = {tuple(path.split(".")[-2:]) for path, node in fields if node.get("description", "").strip()}
         for path, node in fields:
             drivers = path.startswith(".spec.power.") and "description" not in node
-            assert tuple(path.split(".")[-2:]) in said if drivers else node["description"].strip(), f"{kind}{path}"
+            assert tuple(path.split(".")[-2:]) in described if drivers else node["description"].strip(), f"{kind}{path}"
 
 
-def test_status_has_no_defaults_and_requires_nothing_of_a_person():
-    for kind, root in roots():
+def test_status_is_optional_and_has_no_defaults():
+    for kind, root in root_schemas():
         assert "status" not in root["required"]
         for path, node in schemas(root["properties"]["status"]):
             assert "default" not in node, f"{kind}.status{path}"
 
 
-def test_every_rule_has_a_message_that_ends_in_one_line():
-    rules = [(path, rule) for path, node in everything() for rule in node.get("x-kubernetes-validations", [])]
+def test_every_cel_rule_has_single_line_message():
+    rules = [(path, rule) for path, node in all_schemas() for rule in node.get("x-kubernetes-validations", [])]
     assert len(rules) > 30
     for path, rule in rules:
-        said = rule.get("message") or rule["messageExpression"]
-        assert said.strip(), path
-        assert "\n" not in said + rule["rule"], path
+        message = rule.get("message") or rule["messageExpression"]
+        assert message.strip(), path
+        assert "\n" not in message + rule["rule"], path
 
 
 @pytest.mark.parametrize(
@@ -201,15 +203,15 @@ def test_every_rule_has_a_message_that_ends_in_one_line():
         ("ScheduledMachine", "Phase InSchedule Enabled Schedule_Days Schedule_Hours KillSwitch Next Age", ""),
     ],
 )
-def test_the_columns_that_people_see(kind, columns, wide):
+def test_printer_columns_match_expected_names(kind, columns, wide):
     named = [name.replace("_", " ") for name in columns.split()]
-    assert printed(kind, wide=False) == named
-    assert printed(kind, wide=True) == named + wide.split()
+    assert printer_columns(kind, wide=False) == named
+    assert printer_columns(kind, wide=True) == named + wide.split()
 
 
-def test_columns_show_fields_that_exist():
+def test_printer_columns_reference_existing_fields():
     for definition in DEFINITIONS:
-        root = dict(roots())[definition.model.resource.kind]
+        root = dict(root_schemas())[definition.model.resource.kind]
         for column in definition.columns:
             if column.path.startswith(".metadata"):
                 continue
@@ -225,8 +227,8 @@ def test_columns_show_fields_that_exist():
                 assert (column.type == plain) == (node.get("type") == plain), column.name
 
 
-def test_defaults_are_the_ones_of_the_types():
-    group = dict(roots())["Group"]["properties"]["spec"]["properties"]
+def test_crd_defaults_match_model_defaults():
+    group = dict(root_schemas())["Group"]["properties"]["spec"]["properties"]
     assert group["nodeReadinessTaints"]["default"] == [
         {"key": "node.cilium.io/agent-not-ready", "effect": effect} for effect in ("NoSchedule", "NoExecute")
     ]
@@ -235,69 +237,71 @@ def test_defaults_are_the_ones_of_the_types():
     assert group["drain"]["properties"]["force"]["default"] is True
     assert group["deleteNodeObjects"]["default"] is True
     assert "default" not in group["maxNodeProvisionTime"]
-    slot = dict(roots())["Node"]["properties"]["spec"]["properties"]
+    slot = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]
     assert slot["startupPodSpec"]["properties"]["ttlSecondsAfterFinished"]["default"] == 600
     assert slot["startupPodSpec"]["properties"]["timeoutSeconds"]["default"] == 300
-    claim = dict(roots())["NodeClaim"]["properties"]["spec"]["properties"]
+    claim = dict(root_schemas())["NodeClaim"]["properties"]["spec"]["properties"]
     assert claim["ttlSecondsAfterFinished"]["default"] == 3600
 
 
-def test_no_word_that_a_person_writes_is_read_as_something_else():
-    """Readers of YAML 1.1 take on, off, yes and no for truth values, also as keys."""
+def test_no_spec_key_or_enum_value_is_yaml_boolean():
+    """YAML 1.1 parsers read on, off, yes and no as booleans, even in keys."""
     truths = {"on", "off", "yes", "no", "y", "n", "true", "false", "null", "~"}
-    for kind, root in roots():
+    for kind, root in root_schemas():
         for path, node in schemas(root["properties"]["spec"]):
             written = {*node.get("properties", {}), *map(str, node.get("enum", ()))}
             assert not truths & {word.lower() for word in written}, f"{kind}.spec{path}"
 
 
 @pytest.mark.requirement("CLAIM-5")
-def test_a_slot_has_no_field_for_an_intent():
-    spec = dict(roots())["Node"]["properties"]["spec"]["properties"]
+def test_slot_spec_has_no_desired_state_field():
+    spec = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]
     assert not {name for name in spec if "desired" in name.lower() or "state" in name.lower()}
-    assert spec["power"]["type"] == "object", "how the machine is switched, not whether it is on"
+    assert spec["power"]["type"] == "object", "spec.power configures drivers, not a desired state"
 
 
-def test_marks_of_built_in_nodes_are_not_offered_in_ours():
-    taint = dict(roots())["Group"]["properties"]["spec"]["properties"]["nodeTaints"]["items"]
+def test_taint_schema_has_only_key_effect_and_value():
+    taint = dict(root_schemas())["Group"]["properties"]["spec"]["properties"]["nodeTaints"]["items"]
     assert set(taint["properties"]) == {"key", "effect", "value"}
 
 
 class Undescribed(KubeModel):
-    """A model with a field that says nothing."""
+    """A model whose field has no description."""
 
     field: str = ""
 
 
 class Untyped(KubeModel):
-    """A model with a field that could be anything."""
+    """A model whose field has no structural schema."""
 
     field: JsonObject | None = None
-    """Anything."""
+    """Arbitrary JSON."""
 
 
 @pytest.mark.parametrize(("model", "says"), [(Undescribed, "no description"), (Untyped, "no structural schema")])
-def test_a_field_that_cannot_be_said_stops_the_generator(model, says):
+def test_generator_rejects_field_without_description_or_type(model, says):
     with pytest.raises(SchemaError, match=f"{model.__name__}.field.*{says}"):
         object_schema(model)
 
 
-def unasked(schema):
-    """Fields that a rule reads though they may be absent, without asking whether they are there."""
+def unguarded_reads(schema):
+    """Yield the optional fields that a CEL rule reads without checking `has()`."""
     for rule in (entry["rule"] for entry in schema.get("x-kubernetes-validations", ())):
         for read in re.findall(r"(?<!has\()\bself((?:\.\w+\b(?!\())+)", rule):
             at, path = schema, "self"
             for name in read[1:].split("."):
                 field, path = at.get("properties", {}).get(name, {}), f"{path}.{name}"
-                there = name in at.get("required", ()) or "default" in field or path.startswith("self.metadata")
-                if not there and f"has({path})" not in rule:
+                always_present = (
+                    name in at.get("required", ()) or "default" in field or path.startswith("self.metadata")
+                )
+                if not always_present and f"has({path})" not in rule:
                     yield f"{path} in {rule}"
                 at = field
     for inner in (*schema.get("properties", {}).values(), schema.get("items"), schema.get("additionalProperties")):
         if isinstance(inner, dict):
-            yield from unasked(inner)
+            yield from unguarded_reads(inner)
 
 
-def test_no_rule_breaks_over_a_field_that_was_left_out():
+def test_cel_rules_guard_optional_fields_with_has():
     schemas = [version["schema"]["openAPIV3Schema"] for crd in definitions() for version in crd["spec"]["versions"]]
-    assert {found for schema in schemas for found in unasked(schema)} == set()
+    assert {found for schema in schemas for found in unguarded_reads(schema)} == set()

@@ -1,6 +1,6 @@
-"""What the CRD of finos/5-spot accepts in a spec, ours accepts: a manifest written for it applies unchanged.
+"""Our ScheduledMachine CRD accepts every spec that the CRD of finos/5-spot accepts.
 
-`ACCEPTED` says it in our words, value by value: its type, and whatever it has to satisfy there beyond that.
+`ACCEPTED` lists the type and the constraints of each field in the upstream schema.
 """
 
 import pytest
@@ -52,18 +52,18 @@ DEFAULTS = {
     "nodeDrainTimeout": "5m",
     "killSwitch": False,
 }
-SAID = {"description", "properties", "items", "additionalProperties", "default", "format"}
-"""Keywords that refuse nothing of their own; `format` is that of whole numbers here."""
+NON_VALIDATING_KEYWORDS = {"description", "properties", "items", "additionalProperties", "default", "format"}
+"""Keywords that never reject a value. `format` is used only for integers here."""
 
 
-def values(node, path=""):
+def walk_schemas(node, path=""):
     yield path, node
     for name, child in node.get("properties", {}).items():
-        yield from values(child, f"{path}.{name}".strip("."))
+        yield from walk_schemas(child, f"{path}.{name}".strip("."))
     if "items" in node:
-        yield from values(node["items"], f"{path}[]")
+        yield from walk_schemas(node["items"], f"{path}[]")
     if "additionalProperties" in node:
-        yield from values(node["additionalProperties"], f"{path}[*]")
+        yield from walk_schemas(node["additionalProperties"], f"{path}[*]")
 
 
 def spec():
@@ -71,31 +71,31 @@ def spec():
     return crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
 
 
-OURS = dict(values(spec()))
+OUR_SCHEMAS = dict(walk_schemas(spec()))
 
 
-def stricter(ours, theirs):
-    """Keywords by which a value that they accept could be refused."""
-    for word, value in ours.items():
-        match word:
+def stricter_keywords(ours, theirs):
+    """Yield the keywords with which our schema could reject a value that the upstream schema accepts."""
+    for keyword, value in ours.items():
+        match keyword:
             case "type":
-                refuses = value != theirs["type"]
+                rejects = value != theirs["type"]
             case "minLength" | "minimum" | "minItems" | "minProperties":
-                refuses = value > theirs.get(word, -1)
+                rejects = value > theirs.get(keyword, -1)
             case "maxLength" | "maximum" | "maxItems" | "maxProperties":
-                refuses = value < theirs.get(word, float("inf"))
+                rejects = value < theirs.get(keyword, float("inf"))
             case "required":
-                refuses = not set(value) <= theirs.get("required", set())
+                rejects = not set(value) <= theirs.get("required", set())
             case "enum":
-                refuses = not theirs.get("enum", {"anything"}) <= set(value)
+                rejects = not theirs.get("enum", {"anything"}) <= set(value)
             case "x-kubernetes-list-type":
-                refuses = value != "atomic"  # which is what a list is of which nothing is said
+                rejects = value != "atomic"  # Lists are atomic by default.
             case "nullable" | "x-kubernetes-preserve-unknown-fields":
-                refuses = False
+                rejects = False
             case _:
-                refuses = word not in SAID
-        if refuses:
-            yield word
+                rejects = keyword not in NON_VALIDATING_KEYWORDS
+        if rejects:
+            yield keyword
     if theirs.get("nullable") and not ours.get("nullable"):
         yield "nullable"
     if theirs.get("anything") and not ours.get("x-kubernetes-preserve-unknown-fields"):
@@ -104,22 +104,24 @@ def stricter(ours, theirs):
 
 @pytest.mark.requirement("SCHEDULE-28")
 @pytest.mark.parametrize("path", ACCEPTED)
-def test_no_value_is_refused_that_the_original_accepts(path):
-    ours = dict(OURS[path])
+def test_field_is_not_stricter_than_upstream(path):
+    ours = dict(OUR_SCHEMAS[path])
     if path == "":
-        # Of these three rules test_crd_admission shows that a spec without slotRef passes.
+        # test_crd_admission checks that a spec without slotRef passes these three rules.
         assert len(ours.pop("x-kubernetes-validations")) == 3
-    assert list(stricter(ours, ACCEPTED[path])) == []
+    assert list(stricter_keywords(ours, ACCEPTED[path])) == []
 
 
-def test_what_it_does_not_know_is_never_required():
-    required = {f"{path}.{name}".strip(".") for path, node in OURS.items() for name in node.get("required", ())}
+def test_fields_unknown_to_upstream_are_optional():
+    required = {f"{path}.{name}".strip(".") for path, node in OUR_SCHEMAS.items() for name in node.get("required", ())}
     inside_ours = ("slotRef.", "schedule.windows[].", "schedule.exceptions[].")
     assert {path for path in required if not path.startswith(inside_ours)} <= ACCEPTED.keys()
 
 
-def test_what_is_left_out_means_the_same():
-    assert {path: node["default"] for path, node in OURS.items() if "default" in node and path in ACCEPTED} == DEFAULTS
+def test_defaults_match_upstream():
+    assert {
+        path: node["default"] for path, node in OUR_SCHEMAS.items() if "default" in node and path in ACCEPTED
+    } == DEFAULTS
 
 
 @pytest.mark.parametrize(
@@ -136,5 +138,5 @@ def test_what_is_left_out_means_the_same():
         ({"type": "object", "required": ["a"]}, OBJECT, "required"),
     ],
 )
-def test_each_way_to_be_stricter_is_noticed(ours, theirs, word):
-    assert list(stricter(ours, theirs)) == [word]
+def test_comparison_detects_each_stricter_keyword(ours, theirs, word):
+    assert list(stricter_keywords(ours, theirs)) == [word]

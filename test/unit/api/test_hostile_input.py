@@ -109,11 +109,11 @@ def review(handler, body):
     return write_review("1", decision)
 
 
-def nothing(*_):
+def find_no_objects(*_):
     return ()
 
 
-def missing(*_):
+def get_no_object(*_):
     return None
 
 
@@ -140,10 +140,12 @@ FIELDS = {
 def test_webhook_denies_hostile_field_with_short_response(make, field, text):
     kind, spec = FIELDS[field]
     handler = {
-        NodeClaim: ClaimValidator(missing, nothing, missing, "manager", lambda: make.at(0)),
-        Group: GroupValidator(nothing),
-        Node: SlotValidator(missing, nothing, nothing, PodPolicy(images=("power",)), missing),
-        ScheduledMachine: ScheduledMachineValidator(missing, nothing, "manager"),
+        NodeClaim: ClaimValidator(get_no_object, find_no_objects, get_no_object, "manager", lambda: make.at(0)),
+        Group: GroupValidator(find_no_objects),
+        Node: SlotValidator(
+            get_no_object, find_no_objects, find_no_objects, PodPolicy(images=("power",)), get_no_object
+        ),
+        ScheduledMachine: ScheduledMachineValidator(get_no_object, find_no_objects, "manager"),
     }[kind]
     base = {"slotRef": {"name": "m"}, "group": "pool", "call": "Manual"}
     response = review(handler, {"metadata": {"name": "x", "namespace": "lab"}, "spec": base | spec(HOSTILE[text])})
@@ -154,11 +156,13 @@ def test_webhook_denies_hostile_field_with_short_response(make, field, text):
 
 def test_webhook_response_lists_a_limited_number_of_causes():
     spec = {"slotRef": {"name": "m"}, "schedule": SCHEDULE, "killIfCommands": [" "] * 5_000}
-    response = review(ScheduledMachineValidator(missing, nothing, "manager"), {"metadata": {"name": "x"}, "spec": spec})
+    response = review(
+        ScheduledMachineValidator(get_no_object, find_no_objects, "manager"), {"metadata": {"name": "x"}, "spec": spec}
+    )
     assert len(response) < 50_000
 
 
-def test_schedule_with_too_many_windows_is_one_fault():
+def test_schedule_with_too_many_windows_gives_one_validation_error():
     schedule = {"windows": [{"days": ["," * 200], "from": "09:00", "to": "10:00"}] * 1_000}
     machine = ScheduledMachine.from_json({"metadata": {}, "spec": {"slotRef": {"name": "m"}, "schedule": schedule}})
     assert [fault.field for fault in validate_spec(machine.spec)] == ["spec.schedule.windows"]

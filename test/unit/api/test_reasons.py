@@ -1,4 +1,4 @@
-"""Everything that the operator can say has a page that says what it means and what to do."""
+"""Every reason, condition and event has a page in docs/reasons with its meaning and a remedy."""
 
 import ast
 import re
@@ -11,7 +11,7 @@ from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, Reclaim
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGES = {path.stem: path.read_text(encoding="utf-8") for path in (ROOT / "docs" / "reasons").glob("*.md")}
-VOCABULARIES = (
+DOCUMENTED_ENUMS = (
     Reason,
     ClaimCondition,
     SlotCondition,
@@ -20,17 +20,17 @@ VOCABULARIES = (
     MachineCondition,
     MachineReason,
 )
-SAYING = ("claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+REPORTING_PACKAGES = ("claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
 
 
-def trees():
-    for package in SAYING:
+def parse_sources():
+    for package in REPORTING_PACKAGES:
         for path in sorted((ROOT / "homelab_autoscaler" / package).rglob("*.py")):
             yield path, ast.parse(path.read_text(encoding="utf-8"))
 
 
 def event_reasons(path, tree):
-    """Constants of modules named events, and reasons written out in a call of `event`."""
+    """Yield the constants of modules named events.py and the literal reasons in `event` calls."""
     for node in ast.walk(tree):
         match node:
             case ast.AnnAssign(value=ast.Constant(value=str(text))) if path.name == "events.py":
@@ -40,49 +40,47 @@ def event_reasons(path, tree):
 
 
 def condition_reasons(tree):
-    """(condition, reason) of every condition that is built with both written out."""
+    """Yield (condition type, reason) for each `condition` call that has both as literals."""
     for node in ast.walk(tree):
         match node:
             case ast.Call(
                 func=ast.Name(id="condition"),
-                args=[ast.Attribute(attr=kind, value=ast.Name(id=vocabulary)), _, ast.Constant(value=str(text)), *_],
-            ) if vocabulary.endswith("Condition"):
+                args=[ast.Attribute(attr=kind, value=ast.Name(id=enum_name)), _, ast.Constant(value=str(text)), *_],
+            ) if enum_name.endswith("Condition"):
                 (member,) = {
                     entry.value
-                    for words in VOCABULARIES
+                    for words in DOCUMENTED_ENUMS
                     for entry in words
-                    if words.__name__ == vocabulary and (entry.name == kind)
+                    if words.__name__ == enum_name and (entry.name == kind)
                 }
                 yield member, text
 
 
 @pytest.mark.requirement("CHANGE-1", "CHANGE-3")
 def test_every_reason_and_condition_has_a_page():
-    missing = {entry.value for words in VOCABULARIES for entry in words} - PAGES.keys()
+    missing = {entry.value for words in DOCUMENTED_ENUMS for entry in words} - PAGES.keys()
     assert missing == set(), "write these pages in docs/reasons and run hack/generate_docs.py"
 
 
 @pytest.mark.requirement("CHANGE-4")
 def test_every_event_has_a_page():
-    said = {text for path, tree in trees() for text in event_reasons(path, tree)}
-    assert said <= PAGES.keys(), f"write pages in docs/reasons for {sorted(said - PAGES.keys())}"
+    used = {text for path, tree in parse_sources() for text in event_reasons(path, tree)}
+    assert used <= PAGES.keys(), f"write pages in docs/reasons for {sorted(used - PAGES.keys())}"
 
 
-def test_every_reason_of_a_condition_is_on_the_conditions_page():
+def test_every_condition_reason_is_listed_on_page_of_its_condition():
     missing = [
         (kind, reason)
-        for _, tree in trees()
+        for _, tree in parse_sources()
         for kind, reason in condition_reasons(tree)
         if f"`{reason}`" not in PAGES[kind]
     ]
     assert missing == []
 
 
-def words_of(tree, vocabulary):
-    """Members of a vocabulary that a module names."""
-    return {
-        node.attr for node in ast.walk(tree) if isinstance(node, ast.Attribute) and is_named(node.value, vocabulary)
-    }
+def referenced_members(tree, enum_name):
+    """Return the names of the enum's members that a module references."""
+    return {node.attr for node in ast.walk(tree) if isinstance(node, ast.Attribute) and is_named(node.value, enum_name)}
 
 
 def is_named(node, name):
@@ -92,9 +90,9 @@ def is_named(node, name):
 @pytest.mark.parametrize(
     "words", [MachineReason, MachineCondition, MachinePhase], ids=["reasons", "conditions", "phases"]
 )
-def test_every_word_of_a_schedule_is_said_somewhere(words):
-    said = {name for _, tree in trees() for name in words_of(tree, words.__name__)}
-    assert {entry.name for entry in words} - said == set(), "what no code says is no word yet"
+def test_every_schedule_enum_member_is_used(words):
+    used = {name for _, tree in parse_sources() for name in referenced_members(tree, words.__name__)}
+    assert {entry.name for entry in words} - used == set(), "remove the enum members that no code uses"
 
 
 @pytest.mark.requirement("CHANGE-1")
@@ -120,7 +118,7 @@ def test_the_index_lists_every_page():
     assert listed == PAGES.keys() - {"README"}
 
 
-def test_a_reason_in_the_source_is_seen():
+def test_scan_detects_condition_and_event_reasons():
     tree = ast.parse(
         "condition(SlotCondition.UNKNOWN_GROUP, True, 'NoGroupLabel', 'text')\n"
         "recorder.event(slot, 'Normal', 'Hello', 'text')"

@@ -142,7 +142,7 @@ def find():
 
 
 def last_name(node):
-    """`slot` of `slot`, `scope.slot`, `self.slots[name]` and `slot_of(x)`."""
+    """Return the last identifier of an expression, for example "slots" for `self.slots[name]`."""
     match node:
         case ast.Name(id=name) | ast.Attribute(attr=name):
             return name
@@ -151,7 +151,7 @@ def last_name(node):
     return ""
 
 
-def history_touches(tree):
+def history_accesses(tree):
     for node in ast.walk(tree):
         match node:
             case ast.Attribute(attr=name) | ast.keyword(arg=name) if name in HISTORY:
@@ -162,8 +162,8 @@ def history_touches(tree):
                 yield "last_transition_time"
 
 
-def report_touches(tree):
-    """Fields of a status that are touched, also by a name that a function gives to it; `*` is the status as a whole."""
+def status_accesses(tree):
+    """Yield the status fields that are accessed directly or through a local alias. `*` means the whole status."""
     parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
     for node in ast.walk(tree):
         if isinstance(node, ast.Attribute) and node.attr == "status":
@@ -172,38 +172,40 @@ def report_touches(tree):
                 match parents[node]:
                     case ast.Attribute(attr=field):
                         yield field
-                    case ast.Assign(targets=[ast.Name(id=alias)]) as named if function := function_of(named, parents):
-                        yield from touches_by_name(function, alias, parents)
+                    case ast.Assign(targets=[ast.Name(id=alias)]) as named if function := enclosing_function(
+                        named, parents
+                    ):
+                        yield from alias_accesses(function, alias, parents)
                     case _:
                         yield "*"
 
 
-def function_of(node, parents):
+def enclosing_function(node, parents):
     while node in parents and not isinstance(node, ast.FunctionDef):
         node = parents[node]
     return node if isinstance(node, ast.FunctionDef) else None
 
 
-def touches_by_name(function, alias, parents):
+def alias_accesses(function, alias, parents):
     for node in ast.walk(function):
         if isinstance(node, ast.Name) and node.id == alias and isinstance(node.ctx, ast.Load):
             yield parents[node].attr if isinstance(parents[node], ast.Attribute) else "*"
 
 
 def condition_reads(tree):
-    """Constants of conditions that are looked for: asked of an object, given to `holds`, or compared with a type."""
+    """Yield the condition types that the code looks up on an object or uses in a comparison."""
     for node in ast.walk(tree):
         match node:
-            case ast.Call(func=ast.Attribute(attr="condition"), args=[sought]):
-                yield from constants(sought)
-            case ast.Call(func=ast.Name(id="holds"), args=[_, sought]):
-                yield from constants(sought) if isinstance(sought, ast.Attribute) else [last_name(sought)]
-            case ast.Compare(comparators=[sought]):
-                yield from constants(sought)
+            case ast.Call(func=ast.Attribute(attr="condition"), args=[operand]):
+                yield from condition_constants(operand)
+            case ast.Call(func=ast.Name(id="holds"), args=[_, operand]):
+                yield from condition_constants(operand) if isinstance(operand, ast.Attribute) else [last_name(operand)]
+            case ast.Compare(comparators=[operand]):
+                yield from condition_constants(operand)
 
 
-def constants(sought):
-    match sought:
+def condition_constants(operand):
+    match operand:
         case ast.Attribute(attr=name, value=ast.Name(id=kind)) if kind.endswith("Condition"):
             yield name
 
@@ -249,7 +251,7 @@ def system_clock_reads(tree):
 
 @pytest.mark.requirement("CLAIM-208", "STATE-12")
 def test_decision_code_reads_only_allowed_status_fields(find):
-    found = find(report_touches)
+    found = find(status_accesses)
     assert found, "the scan found no status reads at all"
     unexpected = {
         field: paths
@@ -269,7 +271,7 @@ def test_decision_code_reads_only_allowed_conditions(find):
 
 @pytest.mark.requirement("CLAIM-190", "STATE-24")
 def test_only_one_module_accesses_the_slot_history(find):
-    found = find(history_touches)
+    found = find(history_accesses)
     paths = {path for field in found.keys() - SINGLE_READER_STATUS_FIELDS.keys() for path in found[field]}
     assert len(paths) == 1, found
 
@@ -313,8 +315,8 @@ def test_scan_detects_system_clock_reads():
         ("if condition.last_transition_time < now: pass", []),
     ],
 )
-def test_a_touch_of_the_history_is_seen(code, seen):
-    assert list(history_touches(ast.parse(code))) == seen
+def test_scan_detects_history_access(code, seen):
+    assert list(history_accesses(ast.parse(code))) == seen
 
 
 @pytest.mark.requirement("STATE-13")
@@ -331,8 +333,8 @@ def test_a_touch_of_the_history_is_seen(code, seen):
         ("if job.status.active: pass", []),
     ],
 )
-def test_a_read_of_a_report_is_seen(code, seen):
-    assert list(report_touches(ast.parse(code))) == seen
+def test_scan_detects_status_reads(code, seen):
+    assert list(status_accesses(ast.parse(code))) == seen
 
 
 @pytest.mark.requirement("STATE-13")
@@ -346,5 +348,5 @@ def test_a_read_of_a_report_is_seen(code, seen):
         ("changes.append(condition(SlotCondition.USABLE, True, 'NodeUsable'))", []),
     ],
 )
-def test_a_read_of_a_condition_is_seen(code, seen):
+def test_scan_detects_condition_reads(code, seen):
     assert list(condition_reads(ast.parse(code))) == seen

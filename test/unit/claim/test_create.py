@@ -16,7 +16,7 @@ from homelab_autoscaler.runtime.errors import (
     UnavailableError,
 )
 
-BY_HAND = ClaimRequest(Call.MANUAL)
+MANUAL_REQUEST = ClaimRequest(Call.MANUAL)
 LOST_REPLIES = [
     TransportError("reset"),
     InternalServerError("boom", status=500),
@@ -30,20 +30,20 @@ def factory(store, clock, settings):
 
 
 @pytest.fixture
-def slot(store, slot_of):
-    return store.put(slot_of("w1"))
+def slot(store, make_slot):
+    return store.put(make_slot("w1"))
 
 
-def live(store):
+def active_claims(store):
     return [claim for claim in store.all(NodeClaim) if claim.wants_machine]
 
 
-def rival(store, claim_of, slot, **how):
-    return store.put(claim_of(slot, name=how.pop("name", "by-hand"), **how))
+def add_claim(store, claim_of, slot, **options):
+    return store.put(claim_of(slot, name=options.pop("name", "by-hand"), **options))
 
 
 @pytest.mark.requirement("CLAIM-127", "STATE-151")
-def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, settings, slot):
+def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, settings, slot):
     claim = factory.create(slot, ClaimRequest(Call.INCREASE_SIZE, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
     assert claim.metadata.labels == {names.LABEL_GROUP: "lab", names.LABEL_NODE: "w1"}
@@ -57,211 +57,213 @@ def test_a_claim_carries_slot_group_owner_times_and_no_attempt(factory, clock, s
 
 
 @pytest.mark.requirement("CLAIM-110", "STATE-80")
-def test_the_deadline_is_never_earlier_than_the_boot_budget(factory, clock, settings, slot):
+def test_deadline_is_at_least_boot_budget(factory, clock, settings, slot):
     claim = factory.create(slot, ClaimRequest(Call.MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 
 @pytest.mark.requirement("CLAIM-111", "STATE-80")
-def test_a_slow_startup_job_moves_the_deadline_by_its_excess(factory, clock, settings, store, slot_of):
-    slot = store.put(slot_of("w2", startupPodSpec={"image": "wol", "timeoutSeconds": 400}))
-    claim = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_long_startup_job_timeout_extends_deadline(factory, clock, settings, store, make_slot):
+    slot = store.put(make_slot("w2", startupPodSpec={"image": "wol", "timeoutSeconds": 400}))
+    claim = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget + 100)
 
 
 @pytest.mark.requirement("CLAIM-30", "STATE-147")
-def test_a_second_creator_with_the_same_knowledge_is_told_which_claim_has_the_slot(factory, clock, store, slot):
-    first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_second_create_fails_and_names_existing_claim(factory, clock, store, slot):
+    first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     with pytest.raises(SlotTakenError, match=f'"w1" already has the live claim "{first.name}" in phase "pending"'):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.uid for claim in live(store)] == [first.uid]
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.uid for claim in active_claims(store)] == [first.uid]
 
 
 @pytest.mark.requirement("CLAIM-31")
-def test_an_ended_claim_with_the_name_makes_the_creator_wait_for_its_digest(factory, clock, store, slot):
-    first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_create_waits_until_ended_claim_with_same_name_is_summarized(factory, clock, store, slot):
+    first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
     clock.on_sleep.append(
         lambda: store.change(slot, {"status": {"lastClaim": {"name": first.name, "uid": first.uid, "phase": "failed"}}})
     )
-    second = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+    second = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert second.name == claim_name("w1", slot.uid, first.uid)
 
 
 @pytest.mark.requirement("CLAIM-31")
-def test_without_a_digest_the_wait_ends_within_a_second_and_the_slot_is_taken(factory, clock, store, slot):
-    first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_create_fails_after_one_second_if_ended_claim_is_not_summarized(factory, clock, store, slot):
+    first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     store.change(first, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
-    begun = clock.monotonic()
+    started = clock.monotonic()
     with pytest.raises(SlotTakenError, match="waits for the digest of its ended claim"):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert 1.0 <= clock.monotonic() - begun <= 1.1
-    assert not live(store)
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert 1.0 <= clock.monotonic() - started <= 1.1
+    assert not active_claims(store)
 
 
-def test_the_wait_for_the_digest_ends_when_the_ended_claim_is_collected(factory, clock, store, slot):
-    first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_create_proceeds_when_ended_claim_is_garbage_collected(factory, clock, store, slot):
+    first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     ended = store.change(first, {"status": {"phase": "completed"}})
     clock.on_sleep.append(lambda: store.erase(ended) if ended.uid in {c.uid for c in store.all(NodeClaim)} else None)
-    assert factory.create(slot, BY_HAND, read_at=clock.monotonic()).name == first.name
+    assert factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic()).name == first.name
 
 
 @pytest.mark.requirement("CLAIM-35")
-def test_a_cancelled_pending_claim_leaves_its_name_free(factory, clock, store, slot):
-    first = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_name_of_cancelled_pending_claim_is_reused(factory, clock, store, slot):
+    first = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert factory.release(first, Reason.DELETED_BY_HAND)
-    second = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+    second = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert second.name == first.name
     assert second.uid != first.uid
 
 
 @pytest.mark.requirement("CLAIM-32")
-def test_a_read_older_than_ten_seconds_is_repeated_before_the_create(factory, clock, store, slot):
+def test_create_rereads_slot_older_than_ten_seconds(factory, clock, store, slot):
     read_at = clock.monotonic()
     store.change(slot, {"status": {"lastClaim": {"name": "x", "uid": "ended", "phase": "completed"}}})
     clock.step(10.5)
-    claim = factory.create(slot, BY_HAND, read_at=read_at)
+    claim = factory.create(slot, MANUAL_REQUEST, read_at=read_at)
     assert claim.name == claim_name("w1", slot.uid, "ended")
 
 
-def test_a_slot_that_was_replaced_while_its_creator_slept_is_not_claimed(factory, clock, store, slot, slot_of):
+def test_create_fails_if_slot_was_recreated(factory, clock, store, slot, make_slot):
     read_at = clock.monotonic()
     store.erase(slot)
-    store.put(slot_of("w1", uid="another"))
+    store.put(make_slot("w1", uid="another"))
     clock.step(11)
     with pytest.raises(SlotGoneError, match="deleted and made again"):
-        factory.create(slot, BY_HAND, read_at=read_at)
+        factory.create(slot, MANUAL_REQUEST, read_at=read_at)
     assert not store.all(NodeClaim)
 
 
-def test_a_slot_that_is_being_deleted_is_not_claimed(factory, clock, store, slot):
+def test_create_fails_if_slot_is_being_deleted(factory, clock, store, slot):
     marked = store.change(slot, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
     with pytest.raises(SlotGoneError, match="being deleted"):
-        factory.create(marked, BY_HAND, read_at=clock.monotonic())
+        factory.create(marked, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
 @pytest.mark.requirement("CLAIM-33")
-def test_a_live_claim_that_was_there_before_wins_and_ours_is_withdrawn(factory, clock, store, slot, claim_of):
-    other = rival(store, claim_of, slot, created=clock.now() - timedelta(seconds=30))
+def test_new_claim_is_deleted_if_older_active_claim_exists(factory, clock, store, slot, make_claim):
+    other = add_claim(store, make_claim, slot, created=clock.now() - timedelta(seconds=30))
     with pytest.raises(SlotTakenError, match='live claim "by-hand"'):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.uid for claim in live(store)] == [other.uid]
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.uid for claim in active_claims(store)] == [other.uid]
 
 
 @pytest.mark.requirement("CLAIM-33")
-def test_a_claim_created_after_ours_is_withdrawn_if_nothing_was_done_with_it(factory, clock, store, slot, claim_of):
+def test_newer_pending_claim_is_deleted_in_favor_of_ours(factory, clock, store, slot, make_claim):
     store.faults.append(
-        Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1)))
+        Fault(
+            verb="list", before=lambda: add_claim(store, make_claim, slot, created=clock.now() + timedelta(seconds=1))
+        )
     )
-    ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.uid for claim in live(store)] == [ours.uid]
+    ours = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.uid for claim in active_claims(store)] == [ours.uid]
 
 
-def test_within_one_second_the_order_of_writes_tells_which_claim_is_newer(factory, clock, store, slot, claim_of):
-    store.faults.append(Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now())))
-    ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.uid for claim in live(store)] == [ours.uid]
+def test_write_order_decides_between_claims_of_same_second(factory, clock, store, slot, make_claim):
+    store.faults.append(Fault(verb="list", before=lambda: add_claim(store, make_claim, slot, created=clock.now())))
+    ours = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.uid for claim in active_claims(store)] == [ours.uid]
 
 
-def test_a_claim_of_the_same_second_that_is_under_way_keeps_the_slot(factory, clock, store, slot, claim_of):
+def test_booting_claim_of_same_second_keeps_slot(factory, clock, store, slot, make_claim):
     store.faults.append(
-        Fault(verb="list", before=lambda: rival(store, claim_of, slot, created=clock.now(), phase="booting"))
+        Fault(verb="list", before=lambda: add_claim(store, make_claim, slot, created=clock.now(), phase="booting"))
     )
     with pytest.raises(SlotTakenError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.name for claim in live(store)] == ["by-hand"]
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.name for claim in active_claims(store)] == ["by-hand"]
 
 
-def test_if_the_newer_claim_moves_before_it_can_be_withdrawn_ours_goes(factory, clock, store, slot, claim_of):
+def test_our_claim_is_deleted_if_newer_claim_starts_booting_first(factory, clock, store, slot, make_claim):
     def appear():
-        other = rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1))
+        other = add_claim(store, make_claim, slot, created=clock.now() + timedelta(seconds=1))
         boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}
         store.faults.append(Fault(verb="delete", before=lambda: store.change(other, boot)))
 
     store.faults.append(Fault(verb="list", before=appear))
     with pytest.raises(SlotTakenError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert [claim.name for claim in live(store)] == ["by-hand"]
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.name for claim in active_claims(store)] == ["by-hand"]
 
 
 @pytest.mark.requirement("CLAIM-33")
-def test_two_creators_that_see_each_other_leave_exactly_one_claim(factory, clock, store, settings, slot, slot_of):
-    # The second creator read the slot with another digest, so its name differs and the server admits both.
-    stale = slot_of("w1", uid=slot.uid, status={"lastClaim": {"name": "x", "uid": "old", "phase": "completed"}})
-    first = factory.create_unverified(slot, BY_HAND, read_at=clock.monotonic())
-    second = factory.create_unverified(stale, BY_HAND, read_at=clock.monotonic())
-    refused = {**factory.verify([second]), **factory.verify([first])}
-    assert list(refused) == [second.uid]
-    assert [claim.uid for claim in live(store)] == [first.uid]
+def test_concurrent_creates_leave_exactly_one_claim(factory, clock, store, settings, slot, make_slot):
+    # The second creator read a different status.lastClaim. Its claim gets another name, so both creates succeed.
+    stale = make_slot("w1", uid=slot.uid, status={"lastClaim": {"name": "x", "uid": "old", "phase": "completed"}})
+    first = factory.create_unverified(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    second = factory.create_unverified(stale, MANUAL_REQUEST, read_at=clock.monotonic())
+    rejected = {**factory.verify([second]), **factory.verify([first])}
+    assert list(rejected) == [second.uid]
+    assert [claim.uid for claim in active_claims(store)] == [first.uid]
 
 
-def test_a_marked_claim_still_has_its_slot(factory, clock, store, slot, claim_of):
-    rival(store, claim_of, slot, phase="ready", marked=True, created=clock.now() - timedelta(hours=1))
+def test_deleting_claim_still_occupies_slot(factory, clock, store, slot, make_claim):
+    add_claim(store, make_claim, slot, phase="ready", marked=True, created=clock.now() - timedelta(hours=1))
     with pytest.raises(SlotTakenError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert not live(store)
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert not active_claims(store)
 
 
-def test_claims_of_other_slots_are_no_rivals(factory, clock, store, slot, slot_of, claim_of):
-    rival(store, claim_of, slot_of("w2"))
-    assert factory.create(slot, BY_HAND, read_at=clock.monotonic()).slot_name == "w1"
+def test_claims_of_other_slots_do_not_conflict(factory, clock, store, slot, make_slot, make_claim):
+    add_claim(store, make_claim, make_slot("w2"))
+    assert factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic()).slot_name == "w1"
 
 
 @pytest.mark.requirement("CLAIM-38")
 @pytest.mark.parametrize("error", LOST_REPLIES)
-def test_a_create_whose_reply_is_lost_is_found_again_and_not_made_twice(factory, clock, store, slot, error):
+def test_create_with_lost_response_makes_no_duplicate(factory, clock, store, slot, error):
     store.faults.append(Fault(error, verb="create", committed=True))
-    claim = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+    claim = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert [other.uid for other in store.all(NodeClaim)] == [claim.uid]
 
 
-def test_a_create_that_never_arrived_is_repeated(factory, clock, store, slot):
+def test_create_is_retried_if_request_was_lost(factory, clock, store, slot):
     store.faults.append(Fault(TransportError("reset"), verb="create"))
-    claim = factory.create(slot, BY_HAND, read_at=clock.monotonic())
+    claim = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert [other.uid for other in store.all(NodeClaim)] == [claim.uid]
 
 
 @pytest.mark.requirement("CLAIM-38")
-def test_a_lost_reply_does_not_make_another_creators_claim_ours(factory, clock, store, slot, claim_of):
+def test_create_with_lost_response_does_not_adopt_foreign_claim(factory, clock, store, slot, make_claim):
     name = claim_name("w1", slot.uid, "")
     store.faults.append(
-        Fault(TransportError("reset"), verb="create", before=lambda: rival(store, claim_of, slot, name=name))
+        Fault(TransportError("reset"), verb="create", before=lambda: add_claim(store, make_claim, slot, name=name))
     )
     with pytest.raises(SlotTakenError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert len(live(store)) == 1
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert len(active_claims(store)) == 1
 
 
-def test_when_the_api_server_stays_away_the_error_is_passed_on(factory, clock, store, slot):
+def test_create_raises_if_api_server_stays_unreachable(factory, clock, store, slot):
     store.faults.append(Fault(TransportError("refused"), times=99))
     with pytest.raises(TransportError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
-def test_if_the_list_after_the_create_fails_the_claim_is_taken_back(factory, clock, store, slot):
+def test_create_is_rolled_back_if_conflict_check_fails(factory, clock, store, slot):
     store.faults.append(Fault(UnavailableError("no", status=503), verb="list"))
     with pytest.raises(UnavailableError):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert not store.all(NodeClaim)
 
 
-def test_a_refusal_by_admission_is_passed_on_with_its_message(factory, clock, store, slot):
+def test_create_propagates_admission_denial(factory, clock, store, slot):
     store.faults.append(Fault(ForbiddenError("one live claim per slot", status=403), verb="create"))
     with pytest.raises(ForbiddenError, match="one live claim per slot"):
-        factory.create(slot, BY_HAND, read_at=clock.monotonic())
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
 @pytest.mark.requirement("CLAIM-95")
-def test_a_withdrawn_committed_claim_is_marked_with_its_reason(factory, clock, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready")
+def test_release_of_committed_claim_records_end_reason(factory, clock, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready")
     assert factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
     assert marked.deleting
     assert marked.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
 
 
-def test_withdrawing_twice_writes_nothing_more(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready")
+def test_second_release_writes_nothing(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready")
     factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
     writes = list(store.writes)
@@ -269,13 +271,13 @@ def test_withdrawing_twice_writes_nothing_more(factory, store, slot, claim_of):
     assert store.writes == writes
 
 
-def drain_of(store):
+def stored_drain_timeout(store):
     (claim,) = store.all(NodeClaim)
     return claim.spec.drain_timeout
 
 
-def test_the_drain_limit_is_written_with_the_reason(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready")
+def test_release_writes_drain_timeout_and_reason_in_one_patch(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready")
     seen = []
     store.faults.append(Fault(verb="delete", before=lambda: seen.extend(store.all(NodeClaim))))
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=2))
@@ -299,53 +301,55 @@ def test_the_drain_limit_is_written_with_the_reason(factory, store, slot, claim_
     ],
 )
 @pytest.mark.parametrize("state", ["live", "marked", "ended"])
-def test_of_two_who_end_a_claim_the_more_urgent_counts(factory, store, slot, claim_of, state, first, then, left):
+def test_release_keeps_shorter_drain_timeout_and_first_reason(
+    factory, store, slot, make_claim, state, first, then, left
+):
     ended = {"phase": "failed", "committed": True} if state == "ended" else {"phase": "ready"}
-    claim = rival(store, claim_of, slot, **ended, marked=state == "marked")
+    claim = add_claim(store, make_claim, slot, **ended, marked=state == "marked")
     if first is not None:
         claim = store.change(claim, {"spec": {"drainTimeout": f"{first}s"}})
     limit = None if then is None else timedelta(seconds=then)
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
-    assert drain_of(store) == (None if left is None else timedelta(seconds=left))
+    assert stored_drain_timeout(store) == (None if left is None else timedelta(seconds=left))
     (found,) = store.all(NodeClaim)
-    told = found.metadata.annotations.get(names.ANNOTATION_END_REASON)
-    assert told == ("ScheduleEnded" if state == "live" else None), "who came first gave the reason"
+    end_reason = found.metadata.annotations.get(names.ANNOTATION_END_REASON)
+    assert end_reason == ("ScheduleEnded" if state == "live" else None), "the first release sets the reason"
 
 
-def test_a_claim_that_ended_and_left_no_machine_on_is_not_written(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="completed", committed=False)
+def test_release_of_ended_uncommitted_claim_writes_nothing(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="completed", committed=False)
     writes = list(store.writes)
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
     assert store.writes == writes
 
 
-def test_a_limit_that_got_shorter_meanwhile_is_not_written_over(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready", marked=True)
+def test_release_keeps_concurrently_shortened_drain_timeout(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready", marked=True)
     urgent = {"spec": {"drainTimeout": "0s"}}
     store.faults.append(Fault(verb="patch", before=lambda: store.change(claim, urgent)))
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=5))
-    assert drain_of(store) == timedelta()
+    assert stored_drain_timeout(store) == timedelta()
 
 
-def test_a_drain_that_cannot_be_shortened_is_reported(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready", marked=True)
+def test_release_raises_if_drain_timeout_cannot_be_written(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready", marked=True)
     store.faults.append(Fault(TransportError("reset"), verb="patch", times=99))
     with pytest.raises(TransportError):
         factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
 
 
-def test_a_claim_that_moves_while_it_is_withdrawn_is_read_again(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="booting")
+def test_release_rereads_claim_after_conflict(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="booting")
     store.change(claim, {"status": {"phase": "ready"}})
     assert factory.release(claim, Reason.NODE_DELETED)
-    assert not live(store)
+    assert not active_claims(store)
 
 
 @pytest.mark.parametrize("verb", ["patch", "delete"])
 @pytest.mark.parametrize("committed", [False, True])
 @pytest.mark.parametrize("error", LOST_REPLIES)
-def test_a_lost_reply_while_withdrawing_is_read_back(factory, store, slot, claim_of, verb, committed, error):
-    claim = rival(store, claim_of, slot, phase="ready")
+def test_release_succeeds_despite_lost_response(factory, store, slot, make_claim, verb, committed, error):
+    claim = add_claim(store, make_claim, slot, phase="ready")
     store.faults.append(Fault(error, verb=verb, committed=committed))
     assert factory.release(claim, Reason.NODE_DELETED)
     (marked,) = store.all(NodeClaim)
@@ -353,57 +357,57 @@ def test_a_lost_reply_while_withdrawing_is_read_back(factory, store, slot, claim
 
 
 @pytest.mark.parametrize("phase", ["pending", "booting"])
-def test_only_pending_leaves_a_claim_alone_whose_boot_began_in_between(factory, store, slot, claim_of, phase):
-    claim = rival(store, claim_of, slot)
+def test_only_pending_release_skips_claim_whose_startup_began(factory, store, slot, make_claim, phase):
+    claim = add_claim(store, make_claim, slot)
     store.change(claim, {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": phase}})
     assert not factory.release(claim, Reason.CANCELLED_BY_DECREASE, only_pending=True)
-    assert len(live(store)) == 1
+    assert len(active_claims(store)) == 1
 
 
-def test_a_claim_that_never_stops_changing_is_reported_as_a_conflict(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot, phase="ready")
+def test_release_raises_after_repeated_conflicts(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot, phase="ready")
     store.faults.append(Fault(ConflictError("modified", status=409), verb="patch", times=99))
     with pytest.raises(ConflictError):
         factory.release(claim, Reason.NODE_DELETED)
-    assert len(live(store)) == 1
+    assert len(active_claims(store)) == 1
 
 
-def test_a_claim_of_the_same_name_but_another_uid_is_not_withdrawn(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot)
+def test_release_skips_claim_with_same_name_and_other_uid(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot)
     store.erase(claim)
-    rival(store, claim_of, slot)
+    add_claim(store, make_claim, slot)
     assert factory.release(claim, Reason.NODE_DELETED)
-    assert len(live(store)) == 1
+    assert len(active_claims(store)) == 1
 
 
-def test_the_slot_itself_is_never_written(factory, clock, store, slot):
-    factory.create(slot, BY_HAND, read_at=clock.monotonic())
+def test_create_does_not_write_slot(factory, clock, store, slot):
+    factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert store.get(Node, "w1", "pool").metadata.resource_version == slot.metadata.resource_version
 
 
-def test_claim_that_is_already_deleted_counts_as_released(factory, store, slot, claim_of):
-    claim = rival(store, claim_of, slot)
+def test_claim_that_is_already_deleted_counts_as_released(factory, store, slot, make_claim):
+    claim = add_claim(store, make_claim, slot)
     store.erase(claim)
     assert factory.release(claim, Reason.NODE_DELETED)
 
 
-def test_release_succeeds_when_only_the_reply_to_the_third_delete_is_lost(factory, store, slot, claim_of):
+def test_release_succeeds_when_only_the_reply_to_the_third_delete_is_lost(factory, store, slot, make_claim):
     lost = TransportError("reset")
     store.faults += [Fault(lost, verb="delete", times=2), Fault(lost, verb="delete", committed=True)]
-    assert factory.release(rival(store, claim_of, slot), Reason.NODE_DELETED)
+    assert factory.release(add_claim(store, make_claim, slot), Reason.NODE_DELETED)
     assert not store.all(NodeClaim)
 
 
-def test_failed_release_is_reported_after_the_other_claims_are_released(factory, store, slot, claim_of):
-    claims = [rival(store, claim_of, slot, name=name) for name in "ab"]
+def test_failed_release_is_reported_after_the_other_claims_are_released(factory, store, slot, make_claim):
+    claims = [add_claim(store, make_claim, slot, name=name) for name in "ab"]
     store.faults.append(Fault(ForbiddenError("denied", status=403), verb="delete"))
     with pytest.raises(ForbiddenError):
         factory.release_all(claims, Reason.NODE_DELETED)
-    assert [claim.name for claim in live(store)] == ["a"]
+    assert [claim.name for claim in active_claims(store)] == ["a"]
 
 
-def test_claim_is_kept_when_a_newer_claim_disappears_before_its_deletion(factory, clock, store, slot, claim_of):
-    other = rival(store, claim_of, slot, created=clock.now() + timedelta(seconds=1))
+def test_claim_is_kept_when_a_newer_claim_disappears_before_its_deletion(factory, clock, store, slot, make_claim):
+    other = add_claim(store, make_claim, slot, created=clock.now() + timedelta(seconds=1))
     store.faults.append(Fault(verb="delete", before=lambda: store.erase(other)))
-    ours = factory.create(slot, BY_HAND, read_at=clock.monotonic())
-    assert live(store) == [ours]
+    ours = factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert active_claims(store) == [ours]

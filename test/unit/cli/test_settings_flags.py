@@ -10,25 +10,25 @@ from homelab_autoscaler.settings import Settings
 
 
 @pytest.fixture
-def seen():
+def received():
     return {}
 
 
 @pytest.fixture
-def app(seen):
+def app(received):
     application = typer.Typer()
 
     @application.command()
     @with_settings_flags
     def command(*, name: str = "x", **numbers: str | None) -> None:
-        seen["name"] = name
-        seen["numbers"] = numbers
+        received["name"] = name
+        received["numbers"] = numbers
 
     return application
 
 
 @pytest.mark.requirement("CLAIM-126")
-def test_every_setting_has_a_flag_and_a_variable_in_the_help(app):
+def test_help_lists_flag_and_environment_variable_of_every_setting(app):
     text = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "400", "TERMINAL_WIDTH": "400"}).stdout
 
     missing = [
@@ -37,16 +37,16 @@ def test_every_setting_has_a_flag_and_a_variable_in_the_help(app):
     assert missing == []
 
 
-def test_flags_reach_the_command_beside_its_own_options(app, seen):
+def test_command_receives_settings_flags_and_its_own_options(app, received):
     result = CliRunner().invoke(app, ["--name", "y", "--job-timeout", "6m", "--max-attempts", "5"])
 
     assert result.exit_code == 0
-    assert seen["name"] == "y"
-    given = {name: value for name, value in seen["numbers"].items() if value is not None}
+    assert received["name"] == "y"
+    given = {name: value for name, value in received["numbers"].items() if value is not None}
     assert given == {"job_timeout": "6m", "max_attempts": "5"}
 
 
-def test_a_flag_wins_over_the_environment_and_that_over_the_default(monkeypatch):
+def test_flag_overrides_environment_which_overrides_default(monkeypatch):
     monkeypatch.setenv("HOMELAB_AUTOSCALER_JOB_TIMEOUT", "2m")
     monkeypatch.setenv("HOMELAB_AUTOSCALER_LOCK_TIMEOUT", "99")
 
@@ -57,7 +57,7 @@ def test_a_flag_wins_over_the_environment_and_that_over_the_default(monkeypatch)
     assert settings.gate_timeout == Settings().gate_timeout
 
 
-def test_the_time_factor_divides_what_was_given():
+def test_time_factor_scales_durations_but_not_counts():
     settings = read_settings({"job_timeout": "100"}, 10)
 
     assert settings.job_timeout == 10
@@ -73,7 +73,7 @@ def test_the_time_factor_divides_what_was_given():
         ("max_attempts", "many", ["--max-attempts", '"many"', "integer"]),
     ],
 )
-def test_a_wrong_flag_is_refused_with_its_name_value_and_what_it_accepts(field, value, parts):
+def test_invalid_flag_error_names_flag_value_and_constraint(field, value, parts):
     with pytest.raises(UsageError) as error:
         read_settings({field: value})
 
@@ -81,13 +81,13 @@ def test_a_wrong_flag_is_refused_with_its_name_value_and_what_it_accepts(field, 
     assert [part for part in parts if part not in str(error.value)] == []
 
 
-def test_a_wrong_variable_is_named_as_the_variable(monkeypatch):
+def test_invalid_environment_variable_error_names_the_variable(monkeypatch):
     monkeypatch.setenv("HOMELAB_AUTOSCALER_MAX_ATTEMPTS", "0")
 
     with pytest.raises(UsageError, match=r'HOMELAB_AUTOSCALER_MAX_ATTEMPTS: "0" is not accepted'):
         read_settings({})
 
 
-def test_a_time_factor_of_zero_is_refused():
+def test_zero_time_factor_is_rejected():
     with pytest.raises(UsageError, match="--time-factor"):
         read_settings({}, 0)

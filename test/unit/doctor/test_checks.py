@@ -1,4 +1,4 @@
-"""Each finding is provoked once, and a cluster that is well has none."""
+"""Each doctor check reports its problems, and a healthy cluster has no findings."""
 
 import base64
 from dataclasses import replace
@@ -21,7 +21,7 @@ NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)
 POD = {"image": "power"}
 
 
-def stamp(seconds=0):
+def timestamp(seconds=0):
     return (NOW + timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%S.000000Z")
 
 
@@ -46,15 +46,15 @@ def slot(name, node_name, conditions=()):
     )
 
 
-def driven(*conditions, **more):
-    """A slot whose machine a device switches."""
+def redfish_slot(*conditions, **more):
+    """Return a slot that uses a Redfish power driver."""
     made = slot("one", "w1", conditions)
     power = SlotPower.model_validate({"redfish": {"address": "http://bmc", "secretName": "bmc"}, **more})
     return made.model_copy(update={"spec": made.spec.model_copy(update={"power": power})})
 
 
 def condition(kind, status="True", message="said so"):
-    return {"type": kind, "status": status, "reason": "R", "message": message, "lastTransitionTime": stamp()}
+    return {"type": kind, "status": status, "reason": "R", "message": message, "lastTransitionTime": timestamp()}
 
 
 def group(*conditions, **spec):
@@ -64,7 +64,7 @@ def group(*conditions, **spec):
 
 
 def lease(name, renewed=0):
-    spec = {"holderIdentity": f"{name}-holder", "leaseDurationSeconds": 15, "renewTime": stamp(renewed)}
+    spec = {"holderIdentity": f"{name}-holder", "leaseDurationSeconds": 15, "renewTime": timestamp(renewed)}
     return Lease.from_json({"metadata": {"name": name}, "spec": spec})
 
 
@@ -88,7 +88,7 @@ def bundle():
 
 
 @pytest.fixture
-def well(bundle):
+def healthy(bundle):
     return DoctorState(
         target=DoctorTarget("pool", autoscaler=("kube-system", "ca")),
         groups=(group(),),
@@ -108,14 +108,16 @@ def findings(facts, check):
     return [entry for entry in run_checks(facts) if entry.check is check and entry.verdict is not CheckOutcome.OK]
 
 
-def test_a_cluster_that_is_well_has_no_finding(well):
-    told = run_checks(well)
-    assert [entry for entry in told if entry.verdict is not CheckOutcome.OK] == []
-    assert {entry.check for entry in told} == set(DoctorCheck) - {DoctorCheck.CARDS}, "cards are looked for on request"
+def test_healthy_cluster_has_no_findings(healthy):
+    results = run_checks(healthy)
+    assert [entry for entry in results if entry.verdict is not CheckOutcome.OK] == []
+    assert {entry.check for entry in results} == set(DoctorCheck) - {DoctorCheck.CARDS}, (
+        "network cards are checked only on request"
+    )
 
 
-def without(crd):
-    """The same kind as an older program installed it."""
+def outdated_crd(crd):
+    """Return the CRD without spec.power, as an older release would have installed it."""
     version = crd.spec.versions[0]
     spec = version.schema_["openAPIV3Schema"]["properties"]["spec"]
     kept = {name: value for name, value in spec["properties"].items() if name != "power"}
@@ -128,8 +130,8 @@ SLOTS = "nodes.infra.homecluster.dev"
 READY_TAINT = {"key": "example.com/agent", "effect": "NoSchedule"}
 CLAIM = {
     "metadata": {"name": "c", "namespace": "pool"},
-    "spec": {"slotRef": {"name": "one"}, "call": "Manual", "group": "rack", "requestedAt": stamp(-500)},
-    "status": {"readyAt": stamp(-10)},
+    "spec": {"slotRef": {"name": "one"}, "call": "Manual", "group": "rack", "requestedAt": timestamp(-500)},
+    "status": {"readyAt": timestamp(-10)},
 }
 
 CASES = {
@@ -139,37 +141,37 @@ CASES = {
         "does not know it",
     ),
     "a kind is older": (
-        lambda well: {"crds": {**well.crds, SLOTS: without(well.crds[SLOTS])}},
+        lambda well: {"crds": {**well.crds, SLOTS: outdated_crd(well.crds[SLOTS])}},
         DoctorCheck.KINDS,
         "spec.power",
     ),
     "kinds may not be read": (lambda _: {"crds": None}, DoctorCheck.KINDS, "may not read"),
-    "nobody leads": (lambda _: {"leader": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
+    "no leader": (lambda _: {"leader": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
     "no Lease": (lambda _: {"leader": None}, DoctorCheck.MANAGER, "--own-namespace"),
-    "a slot that nobody saw": (
+    "a slot was never reconciled": (
         lambda _: {"slots": (slot("one", "w1").model_copy(update={"status": type(slot("a", "b").status)()}),)},
         DoctorCheck.MANAGER,
         "no manager has looked at one",
     ),
     "no admission": (lambda _: {"webhook_denial": ""}, DoctorCheck.ADMISSION, "not installed"),
-    "admission away": (
+    "webhook unreachable": (
         lambda _: {"webhook_denial": 'failed calling webhook "slots": connection refused'},
         DoctorCheck.ADMISSION,
         "does not answer",
     ),
-    "no right to write slots": (
+    "no permission to write slots": (
         lambda _: {"webhook_denial": "nodes is forbidden"},
         DoctorCheck.ADMISSION,
         "before admission",
     ),
     "no authority": (lambda _: {"webhook": webhook(b"")}, DoctorCheck.CERTIFICATES, "no authority"),
-    "an authority that ends": (
+    "CA expires": (
         lambda well: {"at": NOW + timedelta(days=36500), "leader": well.leader},
         DoctorCheck.CERTIFICATES,
         "ends 20",
     ),
     "no configuration": (lambda _: {"webhook": None}, DoctorCheck.CERTIFICATES, "no webhook configuration"),
-    "the desk's clock": (lambda _: {"local_clock_skew": -3600.0}, DoctorCheck.CLOCKS, "3600 s behind"),
+    "client clock skew": (lambda _: {"local_clock_skew": -3600.0}, DoctorCheck.CLOCKS, "3600 s behind"),
     "a machine's clock": (lambda _: {"leases": {"w1": lease("w1", 90)}}, DoctorCheck.CLOCKS, "90 s ahead"),
     "a domain too many": (lambda _: {"slots": (slot("one", "W1.lan"),)}, DoctorCheck.NODE_NAMES, 'there is "w1"'),
     "a node without a slot": (
@@ -184,23 +186,23 @@ CASES = {
     ),
     "a slow boot": (lambda _: {"claims": (NodeClaim.from_json(CLAIM),)}, DoctorCheck.BOOT_TIME, "490 s of 730 s"),
     "a device that could not be asked": (
-        lambda _: {"slots": (driven(condition("Power", "Unknown", "wrong password") | {"reason": "NotAsked"}),)},
+        lambda _: {"slots": (redfish_slot(condition("Power", "Unknown", "wrong password") | {"reason": "NotAsked"}),)},
         DoctorCheck.DEVICES,
         "wrong password",
     ),
     "a device of which no answer came": (
-        lambda _: {"slots": (driven(condition("Power")),), "unanswered": frozenset({"one"})},
+        lambda _: {"slots": (redfish_slot(condition("Power")),), "unanswered": frozenset({"one"})},
         DoctorCheck.DEVICES,
         "no answer",
     ),
-    "a device that was never asked": (lambda _: {"slots": (driven(),)}, DoctorCheck.DEVICES, "--ask-devices"),
-    "a complaint": (
+    "a device that was never asked": (lambda _: {"slots": (redfish_slot(),)}, DoctorCheck.DEVICES, "--ask-devices"),
+    "a problem condition": (
         lambda _: {"slots": (slot("one", "w1", [condition("PowerUnknown"), condition("Locked", "False")]),)},
         DoctorCheck.CONDITIONS,
         "PowerUnknown: said so",
     ),
     "no such autoscaler": (lambda _: {"autoscaler": None}, DoctorCheck.AUTOSCALER, "no such Deployment"),
-    "one that does not call": (
+    "autoscaler not connected": (
         lambda _: {"groups": (group(condition("AutoscalerConnected", "False", "has not called")),)},
         DoctorCheck.AUTOSCALER,
         "pool rack: has not called",
@@ -229,7 +231,7 @@ CASES = {
         "--ok-total-unready-count=7",
     ),
     "nodes of machines that sleep": (
-        lambda _: {"slots": (driven(sleep="keepNode"),) * 4},
+        lambda _: {"slots": (redfish_slot(sleep="keepNode"),) * 4},
         DoctorCheck.AUTOSCALER,
         "--ok-total-unready-count=7",
     ),
@@ -237,7 +239,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_what_is_wrong_is_found_and_told_with_its_fix(well, case):
-    change, check, words = CASES[case]
-    (finding,) = findings(replace(well, **change(well)), check)
-    assert words in finding.text
+def test_each_problem_gives_one_finding(healthy, case):
+    change, check, expected_text = CASES[case]
+    (finding,) = findings(replace(healthy, **change(healthy)), check)
+    assert expected_text in finding.text

@@ -1,4 +1,4 @@
-"""The agent's install, judged against what it is for."""
+"""Tests for the reclaim agent's manifests: RBAC, pod security, admission policy and uninstall commands."""
 
 from pathlib import Path
 
@@ -20,21 +20,21 @@ from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, 
 CONFIG = Path(__file__).parents[3] / "config"
 
 
-def named(kind, objects=None):
+def objects_of_kind(kind, objects=None):
     return [body for body in objects or agent_objects(InstallNamespaces()) if body["kind"] == kind]
 
 
-def test_the_folder_holds_what_the_command_prints():
+def test_committed_agent_manifests_match_generated_ones():
     resources = yaml.safe_load((CONFIG / "agent" / "kustomization.yaml").read_text())["resources"]
-    found = [body for name in resources for body in yaml.safe_load_all((CONFIG / "agent" / name).read_text())]
-    assert found == agent_objects(InstallNamespaces())
+    committed = [body for name in resources for body in yaml.safe_load_all((CONFIG / "agent" / name).read_text())]
+    assert committed == agent_objects(InstallNamespaces())
 
 
-def test_an_agents_roles_hold_its_rights_and_no_more():
+def test_agent_roles_grant_only_required_permissions():
     roles = {
         (role["metadata"].get("namespace"), binding["subjects"][0]["name"]): role["rules"]
         for kind in ("ClusterRole", "Role")
-        for role, binding in zip(named(kind), named(f"{kind}Binding"), strict=True)
+        for role, binding in zip(objects_of_kind(kind), objects_of_kind(f"{kind}Binding"), strict=True)
     }
     assert roles == {
         (None, AGENT): [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "patch"]}],
@@ -49,20 +49,22 @@ def test_an_agents_roles_hold_its_rights_and_no_more():
     assert all(right.reason for right in AGENT_PERMISSIONS)
 
 
-def test_the_manager_writes_where_the_agents_read():
+def test_manager_and_agent_use_the_same_namespace():
     assert ControllerOptions().agent_namespace == names.AGENT_NAMESPACE
-    places = {body["metadata"]["namespace"] for body in [*named("DaemonSet"), *named("ServiceAccount")]}
-    assert places == {names.AGENT_NAMESPACE}
+    namespaces = {
+        body["metadata"]["namespace"] for body in [*objects_of_kind("DaemonSet"), *objects_of_kind("ServiceAccount")]
+    }
+    assert namespaces == {names.AGENT_NAMESPACE}
 
 
 @pytest.mark.requirement("RECLAIM-34")
-def test_the_agent_comes_where_its_label_is_whatever_the_nodes_taints():
+def test_agent_runs_on_labelled_nodes_and_tolerates_all_taints():
     pod = agent_daemon_set()["spec"]["template"]["spec"]
     assert pod["nodeSelector"] == {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED}
     assert pod["tolerations"] == [{"operator": "Exists"}]
 
 
-def test_the_agent_sees_the_hosts_processes_and_can_do_nothing_to_them():
+def test_agent_uses_host_pid_namespace_without_privileges():
     pod = agent_daemon_set()["spec"]["template"]["spec"]
     (container,) = pod["containers"]
     assert (pod["hostPID"], pod["hostNetwork"], pod["dnsPolicy"]) == (True, True, "ClusterFirstWithHostNet")
@@ -78,7 +80,7 @@ def test_the_agent_sees_the_hosts_processes_and_can_do_nothing_to_them():
     assert "ports" not in container
 
 
-def test_on_older_kernels_it_is_root_with_one_capability():
+def test_agent_runs_as_root_with_net_admin_on_older_kernels():
     pod = agent_daemon_set(older_kernels=True)["spec"]["template"]["spec"]
     (container,) = pod["containers"]
     assert (pod["securityContext"]["runAsNonRoot"], pod["securityContext"]["runAsUser"]) == (False, 0)
@@ -86,7 +88,7 @@ def test_on_older_kernels_it_is_root_with_one_capability():
     assert container["securityContext"]["allowPrivilegeEscalation"] is False
 
 
-def test_the_policy_fails_closed_and_is_in_force_for_the_agents_account_alone():
+def test_admission_policy_fails_closed_and_matches_only_the_agent():
     policy, binding = agent_policy()
     (condition,) = policy["spec"]["matchConditions"]
     assert policy["spec"]["failurePolicy"] == "Fail"
@@ -95,7 +97,7 @@ def test_the_policy_fails_closed_and_is_in_force_for_the_agents_account_alone():
 
 
 @pytest.mark.parametrize("with_requests", [False, True])
-def test_the_teardown_names_everything_that_was_installed_and_what_nodes_carry(with_requests):
+def test_uninstall_commands_remove_all_objects_and_node_metadata(with_requests):
     lines = list(agent_teardown_script(with_requests=with_requests))
     for body in agent_objects(InstallNamespaces()):
         metadata = body["metadata"]
@@ -103,6 +105,6 @@ def test_the_teardown_names_everything_that_was_installed_and_what_nodes_carry(w
             kind = f"{body['kind'].lower()}/{metadata['name']}"
             assert any(line.startswith("kubectl delete") and line.endswith(f" {kind}") for line in lines), kind
     assert any(f"{names.LABEL_RECLAIM_AGENT}-" in line for line in lines)
-    forgets = [line for line in lines if line.startswith("kubectl annotate")]
-    assert len(forgets) == with_requests
-    assert all(f"{key}-" in line for key in AGENT_ANNOTATIONS for line in forgets)
+    annotate_commands = [line for line in lines if line.startswith("kubectl annotate")]
+    assert len(annotate_commands) == with_requests
+    assert all(f"{key}-" in line for key in AGENT_ANNOTATIONS for line in annotate_commands)

@@ -1,4 +1,7 @@
-"""From v1alpha1 to v2alpha1: nothing is carried over that would power a machine, and nothing is dropped unsaid."""
+"""Tests for converting v1alpha1 objects to v2alpha1.
+
+The result must not power any machine on or off, and the notes must report the settings that were dropped.
+"""
 
 import pytest
 
@@ -17,26 +20,26 @@ def old_group(**spec):
     return {"apiVersion": OLD_VERSION, "kind": "Group", "metadata": {"name": "rack"}, "spec": spec}
 
 
-def told(result):
+def notes_text(result):
     return "\n".join(result.notes)
 
 
 @pytest.mark.requirement("CLAIM-229")
 @pytest.mark.parametrize("value", ["on", True, "true"])
-def test_a_wish_for_power_is_not_carried_over_and_told_with_what_to_do_instead(value):
+def test_power_state_on_is_dropped_with_hint_to_create_claim(value):
     result = migrate_object(old_node(powerState=value))
     assert "powerState" not in result.body["spec"]
-    assert "homelab-autoscaler claim pc-1" in told(result)
+    assert "homelab-autoscaler claim pc-1" in notes_text(result)
 
 
 @pytest.mark.parametrize("value", ["off", False])
-def test_a_wish_to_be_off_needs_nothing_instead(value):
+def test_power_state_off_is_dropped_with_note(value):
     result = migrate_object(old_node(powerState=value))
     assert "powerState" not in result.body["spec"]
-    assert "a machine is off while no NodeClaim names its slot" in told(result)
+    assert "a machine is off while no NodeClaim names its slot" in notes_text(result)
 
 
-def test_a_slot_keeps_its_scripts_its_prices_and_its_pool_under_the_new_label():
+def test_slot_keeps_pod_specs_and_pricing_and_gets_new_group_label():
     result = migrate_object(old_node(pricing={"hourlyRate": "1.5", "podRate": "0.0"}))
     assert result.body == {
         "apiVersion": "infra.homecluster.dev/v2alpha1",
@@ -51,18 +54,18 @@ def test_a_slot_keeps_its_scripts_its_prices_and_its_pool_under_the_new_label():
     }
 
 
-def test_a_new_label_that_is_there_already_wins_over_the_old_one():
+def test_existing_new_group_label_wins_over_old_one():
     labels = {"group": "old", "infra.homecluster.dev/group": "new", "room": "cellar"}
     result = migrate_object(old_node({"name": "pc-1", "labels": labels}))
     assert result.body["metadata"]["labels"] == {"infra.homecluster.dev/group": "new", "room": "cellar"}
-    assert 'label "group: old" is left out' in told(result)
+    assert 'label "group: old" is left out' in notes_text(result)
 
 
-def test_a_slot_without_a_pool_is_told():
-    assert "no label says which pool" in told(migrate_object(old_node({"name": "pc-1"})))
+def test_slot_without_group_label_gets_note():
+    assert "no label says which pool" in notes_text(migrate_object(old_node({"name": "pc-1"})))
 
 
-def test_what_a_server_and_the_old_operator_wrote_is_left_out():
+def test_status_finalizers_and_server_metadata_are_dropped():
     body = old_node(
         {
             "name": "pc-1",
@@ -84,11 +87,11 @@ def test_what_a_server_and_the_old_operator_wrote_is_left_out():
         "labels": {"infra.homecluster.dev/group": "rack"},
     }
     assert "status" not in result.body
-    assert "metadata.finalizers is left out" in told(result)
-    assert "status is left out" in told(result)
+    assert "metadata.finalizers is left out" in notes_text(result)
+    assert "status is left out" in notes_text(result)
 
 
-def test_fields_that_are_no_more_are_left_out_one_by_one_and_silent_values_without_a_word():
+def test_removed_fields_are_reported_and_empty_values_dropped_silently():
     pod = POD | {
         "restartPolicy": "Never",
         "serviceAccount": "power",
@@ -100,14 +103,14 @@ def test_fields_that_are_no_more_are_left_out_one_by_one_and_silent_values_witho
         "serviceAccount": "power",
         "volumes": [{"name": "bmc", "mountPath": "/bmc", "secretName": "bmc"}],
     }
-    text = told(result)
+    text = notes_text(result)
     for part in ("spec.rack ", "spec.startupPodSpec.restartPolicy ", "spec.startupPodSpec.volumes[0].subPath "):
         assert f"{part}is left out" in text
     assert 'spec.startupPodSpec.serviceAccount "power" is kept' in text
     assert "configMapName" not in text
 
 
-def test_a_group_keeps_its_options_and_switches_nothing_off_on_the_first_day():
+def test_group_keeps_scaling_options_and_adopts_running_machines():
     result = migrate_object(
         old_group(
             name="rack",
@@ -127,19 +130,21 @@ def test_a_group_keeps_its_options_and_switches_nothing_off_on_the_first_day():
         "zeroOrMaxNodeScaling": False,
         "adoptRunningMachines": True,
     }
-    text = told(result)
+    text = notes_text(result)
     assert "spec.nodeSelector is left out" in text
     assert "adoptRunningMachines is set" in text
     assert "scaling options are kept" in text
     assert "spec.name" not in text
 
 
-def test_a_pool_that_was_called_otherwise_is_told():
-    assert 'spec.name "garage" is left out: the pool is called "rack"' in told(migrate_object(old_group(name="garage")))
+def test_group_spec_name_that_differs_from_object_name_gets_note():
+    assert 'spec.name "garage" is left out: the pool is called "rack"' in notes_text(
+        migrate_object(old_group(name="garage"))
+    )
 
 
 @pytest.mark.parametrize(
-    ("body", "says"),
+    ("body", "message"),
     [
         ({"apiVersion": "v1", "kind": "Node"}, "v1 Node is no Group or Node of infra.homecluster.dev/v1alpha1"),
         ({"apiVersion": OLD_VERSION, "kind": "Rack"}, "Rack is no Group or Node"),
@@ -150,6 +155,6 @@ def test_a_pool_that_was_called_otherwise_is_told():
         (old_node(startupPodSpec=POD | {"volumes": ["x"]}), r"volumes\[0\] is no mapping"),
     ],
 )
-def test_what_cannot_be_migrated_is_refused_by_name(body, says):
-    with pytest.raises(ValueError, match=says):
+def test_invalid_object_is_rejected_with_reason(body, message):
+    with pytest.raises(ValueError, match=message):
         migrate_object(body)

@@ -1,4 +1,4 @@
-"""`manifests pool --from-nodes`: what is declared, what is left out, and why."""
+"""Tests for `manifests pool --from-nodes`, which generates a pool from existing Nodes."""
 
 import pytest
 
@@ -18,29 +18,29 @@ def node(name, labels=(), provider="", memory="16Gi"):
     )
 
 
-def found(nodes, slots=(), own=(), driver="redfish"):
-    return generate_pool(nodes, list(slots), frozenset(own), "rack", "pool", driver)
+def found(nodes, slots=(), manager_nodes=(), driver="redfish"):
+    return generate_pool(nodes, list(slots), frozenset(manager_nodes), "rack", "pool", driver)
 
 
-def test_each_node_gets_a_slot_and_the_template_what_the_smallest_has():
-    made = found([node("w2.lan", memory="900Mi"), node("w1", provider="k3s://w1")])
-    group, *slots = made.objects
+def test_each_node_gets_a_slot_and_template_uses_smallest_capacity():
+    pool = found([node("w2.lan", memory="900Mi"), node("w1", provider="k3s://w1")])
+    group, *slots = pool.objects
     assert group["spec"]["template"]["capacity"] == {"cpu": "8", "memory": "900Mi", "pods": "110"}
     assert group["spec"]["adoptRunningMachines"] is True
     assert [entry["spec"]["kubernetesNodeName"] for entry in slots] == ["w1", "w2.lan"]
     assert {entry["metadata"]["labels"][names.LABEL_GROUP] for entry in slots} == {"rack"}
-    assert not made.skipped
+    assert not pool.skipped
     Group.from_json(group)
     assert Node.from_json(slots[0]).spec.power
 
 
-def test_names_of_slots_are_short_enough():
+def test_long_node_name_is_truncated_for_slot_name():
     (_, slot) = found([node(f"{'n' * 39}-{'m' * 30}.lan")]).objects
     assert slot["metadata"]["name"] == "n" * 39
 
 
 @pytest.mark.parametrize(
-    ("there", "why"),
+    ("candidate", "reason"),
     [
         (node("cp", {"node-role.kubernetes.io/control-plane": ""}), "control plane"),
         (node("m"), "runs the manager"),
@@ -49,8 +49,8 @@ def test_names_of_slots_are_short_enough():
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_nodes_that_must_not_be_switched_are_left_out_with_the_reason(there, why, slot_of):
-    slot = slot_of("mine", kubernetesNodeName="taken")
-    made = found([there], [slot], ["m"])
-    assert made.objects == []
-    assert why in made.skipped[there.name]
+def test_ineligible_node_is_skipped_with_reason(candidate, reason, make_slot):
+    slot = make_slot("mine", kubernetesNodeName="taken")
+    pool = found([candidate], [slot], ["m"])
+    assert pool.objects == []
+    assert reason in pool.skipped[candidate.name]

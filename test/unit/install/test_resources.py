@@ -1,4 +1,4 @@
-"""What the shipped pods ask of their nodes."""
+"""Tests for the resource requests and limits in the shipped manifests."""
 
 import pytest
 import yaml
@@ -7,7 +7,7 @@ from installed.cluster import ROOT
 
 @pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("file", ["manager/deployment", "agent/daemon_set", "components/cluster-autoscaler/deployment"])
-def test_a_pod_asks_for_all_the_memory_that_it_may_use_and_is_never_throttled(file):
+def test_pod_memory_limit_equals_request_and_cpu_has_no_limit(file):
     *_, workload = yaml.safe_load_all((ROOT / f"config/{file}.yaml").read_text())
     (container,) = workload["spec"]["template"]["spec"]["containers"]
     resources = container["resources"]

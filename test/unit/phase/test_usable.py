@@ -1,4 +1,4 @@
-"""One predicate for "the node can take the pool's work"."""
+"""Whether a Node can run the pool's workloads, and the message if it cannot."""
 
 import pytest
 
@@ -7,11 +7,11 @@ from homelab_api.core import CoreNode, Taint
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import is_cordoned_by_operator, is_usable, observed_power, unusable_reason
 
-OWN = {"key": "node.kubernetes.io/network-unavailable", "effect": "NoSchedule"}
+BUILTIN_TAINT = {"key": "node.kubernetes.io/network-unavailable", "effect": "NoSchedule"}
 CILIUM = Taint(key="node.cilium.io/agent-not-ready", effect="NoExecute")
 
 
-def node(ready="True", *, taints=(), cordoned=False, ours=False, reason="KubeletReady", going=()):
+def node(ready="True", *, taints=(), cordoned=False, cordoned_by_operator=False, reason="KubeletReady", finalizers=()):
     conditions = [{"type": "MemoryPressure", "status": "False"}]
     if ready is not None:
         conditions.append({"type": "Ready", "status": ready, "reason": reason})
@@ -19,9 +19,9 @@ def node(ready="True", *, taints=(), cordoned=False, ours=False, reason="Kubelet
         {
             "metadata": {
                 "name": "n1",
-                "annotations": {names.ANNOTATION_CORDONED_BY: "drain"} if ours else {},
-                "finalizers": list(going),
-                "deletionTimestamp": "2026-03-04T09:00:00Z" if going else None,
+                "annotations": {names.ANNOTATION_CORDONED_BY: "drain"} if cordoned_by_operator else {},
+                "finalizers": list(finalizers),
+                "deletionTimestamp": "2026-03-04T09:00:00Z" if finalizers else None,
             },
             "spec": {"unschedulable": cordoned, "taints": list(taints)},
             "status": {"conditions": conditions},
@@ -41,12 +41,12 @@ def node(ready="True", *, taints=(), cordoned=False, ours=False, reason="Kubelet
         (node("True", cordoned=True), PowerState.ON),
     ],
 )
-def test_a_machine_is_on_iff_its_nodes_ready_condition_is_true(value, expected):
+def test_machine_is_on_only_if_node_is_ready(value, expected):
     assert observed_power(value) is expected
 
 
 @pytest.mark.requirement("STATE-50")
-def test_a_ready_node_without_marks_is_usable():
+def test_ready_node_without_taints_or_cordon_is_usable():
     assert unusable_reason(node(), [CILIUM]) is None
     assert is_usable(node(), [CILIUM])
 
@@ -61,15 +61,15 @@ def test_a_ready_node_without_marks_is_usable():
         (node("Unknown", reason="NodeStatusUnknown"), "Ready is Unknown (NodeStatusUnknown)"),
         (node(taints=[CILIUM.to_json()]), "node.cilium.io/agent-not-ready:NoExecute"),
         (node(taints=[CILIUM.to_json() | {"value": "true"}]), "node.cilium.io/agent-not-ready:NoExecute"),
-        (node(going=["rook.io/disk", "a/b"]), "is being deleted: it waits for finalizers rook.io/disk, a/b"),
-        (node("False", going=["a/b"]), "is being deleted"),
+        (node(finalizers=["rook.io/disk", "a/b"]), "is being deleted: it waits for finalizers rook.io/disk, a/b"),
+        (node("False", finalizers=["a/b"]), "is being deleted"),
         (node(cordoned=True, taints=[{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]), "autoscaler"),
-        (node(taints=[OWN]), "Kubernetes' own taint node.kubernetes.io/network-unavailable:NoSchedule"),
+        (node(taints=[BUILTIN_TAINT]), "Kubernetes' own taint node.kubernetes.io/network-unavailable:NoSchedule"),
         (node(cordoned=True), "cordoned by someone else"),
-        (node(cordoned=True, ours=True), "cordoned by this operator"),
+        (node(cordoned=True, cordoned_by_operator=True), "cordoned by this operator"),
     ],
 )
-def test_what_makes_a_node_unusable_is_said_in_words(value, says):
+def test_unusable_node_message_gives_cause(value, says):
     assert says in unusable_reason(value, [CILIUM])
     assert not is_usable(value, [CILIUM])
 
@@ -86,18 +86,18 @@ def test_what_makes_a_node_unusable_is_said_in_words(value, says):
     ],
 )
 @pytest.mark.parametrize("declared", [[], [CILIUM]])
-def test_a_ready_node_from_which_kubernetes_itself_keeps_pods_away_is_not_usable(key, effect, declared):
+def test_node_with_builtin_blocking_taint_is_unusable(key, effect, declared):
     assert f"{key}:{effect}" in unusable_reason(
         node(taints=[{"key": key, "effect": effect, "value": "true"}]), declared
     )
 
 
 @pytest.mark.parametrize("what", ["memory-pressure", "disk-pressure", "pid-pressure", "out-of-service"])
-def test_a_node_under_pressure_is_usable_else_a_fresh_one_that_unpacks_images_would_fail_its_boot(what):
+def test_pressure_taints_do_not_make_node_unusable(what):
     assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{what}", "effect": "NoSchedule"}]), [CILIUM])
 
 
-def test_the_gate_disregards_a_taint_of_kubernetes_that_it_takes_away_itself_and_no_readiness_taint():
+def test_gate_ignores_builtin_taint_it_will_remove_but_not_readiness_taint():
     taint = Taint(key="node.cloudprovider.kubernetes.io/uninitialized", effect="NoSchedule")
     tainted = node(taints=[taint.to_json() | {"value": "true"}])
     assert unusable_reason(tainted, [], ignored_taints=[taint]) is None
@@ -106,25 +106,30 @@ def test_the_gate_disregards_a_taint_of_kubernetes_that_it_takes_away_itself_and
 
 
 @pytest.mark.requirement("STATE-50")
-def test_only_the_pools_readiness_taints_count():
+def test_only_readiness_taints_of_pool_count():
     other = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
     assert is_usable(node(taints=[other, {"key": "gpu", "effect": "NoSchedule"}]), [CILIUM])
     assert is_usable(node(taints=[CILIUM.to_json()]), [])
 
 
 @pytest.mark.requirement("CLAIM-67")
-def test_the_gate_disregards_our_own_cordon_and_never_a_foreign_one():
-    assert unusable_reason(node(cordoned=True, ours=True), [], ignore_own_cordon=True) is None
+def test_gate_ignores_own_cordon_but_not_foreign_cordon():
+    assert unusable_reason(node(cordoned=True, cordoned_by_operator=True), [], ignore_own_cordon=True) is None
     assert "someone else" in unusable_reason(node(cordoned=True), [], ignore_own_cordon=True)
-    assert unusable_reason(node("False", cordoned=True, ours=True), [], ignore_own_cordon=True) is not None
+    assert (
+        unusable_reason(node("False", cordoned=True, cordoned_by_operator=True), [], ignore_own_cordon=True) is not None
+    )
 
 
-def test_a_cordon_is_ours_only_while_it_is_a_cordon_and_carries_our_mark():
-    assert is_cordoned_by_operator(node(cordoned=True, ours=True))
+def test_own_cordon_requires_unschedulable_and_annotation():
+    assert is_cordoned_by_operator(node(cordoned=True, cordoned_by_operator=True))
     assert not is_cordoned_by_operator(node(cordoned=True))
-    assert not is_cordoned_by_operator(node(ours=True))
+    assert not is_cordoned_by_operator(node(cordoned_by_operator=True))
 
 
 @pytest.mark.parametrize(("finalizers", "listed"), [("ab", "a, b"), ("abc", "a, b, c"), ("abcd", "a, b, c and 1 more")])
 def test_message_for_a_terminating_node_lists_at_most_three_finalizers(finalizers, listed):
-    assert unusable_reason(node(going=finalizers), []) == f"node n1 is being deleted: it waits for finalizers {listed}"
+    assert (
+        unusable_reason(node(finalizers=finalizers), [])
+        == f"node n1 is being deleted: it waits for finalizers {listed}"
+    )

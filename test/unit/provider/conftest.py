@@ -104,11 +104,11 @@ class ProviderEnvironment:
 
 
 @pytest.fixture
-def env(store, clock, settings, slot_of, claim_of, job_of):
+def env(store, clock, settings, make_slot, make_claim, make_job):
     index = PoolIndex()
     pool = PoolState(index, clock, settings, "pool")
     environment = ProviderEnvironment(
-        store, index, pool, Scaler(store, pool, clock, settings), clock, slot_of, claim_of, job_of
+        store, index, pool, Scaler(store, pool, clock, settings), clock, make_slot, make_claim, make_job
     )
     store.listeners.append(environment.on_event)
     return environment

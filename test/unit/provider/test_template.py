@@ -26,17 +26,17 @@ def test_resources_come_from_the_group_template():
     assert amounts(node.status.allocatable) == {"cpu": "7500m", "memory": "32Gi", "pods": "50"}
 
 
-def test_minimum_slot_capacity_is_used_without_a_group_template(slot_of):
+def test_minimum_slot_capacity_is_used_without_a_group_template(make_slot):
     slots = [
-        slot_of("a", capacity={"cpu": "8", "memory": "16Gi", "nvidia.com/gpu": "1"}),
-        slot_of("b", capacity={"cpu": "4500m", "memory": "32G"}),
+        make_slot("a", capacity={"cpu": "8", "memory": "16Gi", "nvidia.com/gpu": "1"}),
+        make_slot("b", capacity={"cpu": "4500m", "memory": "32G"}),
     ]
     node = template_node(group(), slots, [])
     assert amounts(node.status.allocatable) == {"cpu": "4500m", "memory": "16Gi", "pods": "110"}
 
 
-def test_slots_without_a_capacity_are_ignored(slot_of):
-    node = template_node(group(), [slot_of("a"), slot_of("b", capacity={"cpu": "8", "memory": "16Gi"})], [])
+def test_slots_without_a_capacity_are_ignored(make_slot):
+    node = template_node(group(), [make_slot("a"), make_slot("b", capacity={"cpu": "8", "memory": "16Gi"})], [])
     assert amounts(node.status.allocatable)["cpu"] == "8"
 
 
@@ -54,15 +54,15 @@ def test_template_without_any_source_is_valid_with_zero_resources():
     assert node.SerializeToString()
 
 
-def test_pods_are_always_allocatable(slot_of):
-    node = template_node(group(), [slot_of("a", capacity={"cpu": "4", "memory": "8Gi"})], [])
+def test_pods_are_always_allocatable(make_slot):
+    node = template_node(group(), [make_slot("a", capacity={"cpu": "4", "memory": "8Gi"})], [])
     assert node.status.allocatable["pods"].string == "110"
 
 
-def test_template_has_os_architecture_group_and_shared_labels(slot_of):
+def test_template_has_os_architecture_group_and_shared_labels(make_slot):
     slots = [
-        slot_of("a", nodeLabels={"disk": "ssd", "rack": "1"}),
-        slot_of("b", nodeLabels={"disk": "ssd", "rack": "2"}),
+        make_slot("a", nodeLabels={"disk": "ssd", "rack": "1"}),
+        make_slot("b", nodeLabels={"disk": "ssd", "rack": "2"}),
     ]
     node = template_node(group(nodeLabels={"tier": "lab"}), slots, [])
     labels = dict(node.metadata.labels)
@@ -90,14 +90,14 @@ def taints_of(node):
     return {(taint.key, taint.value, taint.effect) for taint in node.spec.taints}
 
 
-def test_template_has_permanent_taints_but_not_transient_ones(slot_of):
+def test_template_has_permanent_taints_but_not_transient_ones(make_slot):
     transient = [
         {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},
         {"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule"},
         {"key": names.TAINT_DRAINING, "effect": "NoSchedule"},
     ]
     permanent = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
-    slot = slot_of("a", nodeTaints=[{"key": "noisy", "effect": "PreferNoSchedule"}])
+    slot = make_slot("a", nodeTaints=[{"key": "noisy", "effect": "PreferNoSchedule"}])
     tainted_group = group(
         nodeTaints=[permanent, *transient],
         nodeReadinessTaints=[{"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}],
@@ -108,8 +108,8 @@ def test_template_has_permanent_taints_but_not_transient_ones(slot_of):
     }
 
 
-def test_taints_removed_at_startup_are_excluded(slot_of):
-    slot = slot_of("a", taintsToRemove=[{"key": "booting", "effect": "NoSchedule"}])
+def test_taints_removed_at_startup_are_excluded(make_slot):
+    slot = make_slot("a", taintsToRemove=[{"key": "booting", "effect": "NoSchedule"}])
     tainted_group = group(nodeTaints=[{"key": "booting", "effect": "NoSchedule"}])
     assert taints_of(template_node(tainted_group, [slot], [])) == set()
 

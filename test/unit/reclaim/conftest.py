@@ -1,4 +1,4 @@
-"""Real processes, and whether this machine lets a test hear the kernel's events."""
+"""Fixtures for testing the reclaim agent against real processes."""
 
 import subprocess
 import threading
@@ -11,17 +11,17 @@ from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableErro
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
 from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
 
-PATIENCE = 30.0
+TIMEOUT_SECONDS = 30.0
 
 
 def eventually(check):
-    """The first true answer; what is waited for happens in other processes and threads."""
-    end = time.monotonic() + PATIENCE
+    """Poll `check` until it returns a true value, and return that value."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     pause = threading.Event()
-    while not (found := check()):
-        assert time.monotonic() < end, "it did not come true"
+    while not (result := check()):
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         pause.wait(0.005)
-    return found
+    return result
 
 
 @pytest.fixture(name="eventually")
@@ -30,8 +30,11 @@ def _eventually():
 
 
 @pytest.fixture(scope="session")
-def why_no_events():
-    """None where the kernel tells this process of others, else why not: tests then show what happens without."""
+def no_events_reason():
+    """Return why kernel process events are unavailable, or None if they work.
+
+    Without events, the tests exercise the polling fallback instead.
+    """
     try:
         KernelEvents().close()
     except EventsUnavailableError as error:
@@ -40,8 +43,8 @@ def why_no_events():
 
 
 @pytest.fixture
-def started():
-    """Starts programs, and ends them with the test."""
+def start_process():
+    """Return a function that starts a subprocess. The processes are killed after the test."""
     running = []
 
     def start(*command, **options):
@@ -55,45 +58,48 @@ def started():
         process.wait()
 
 
-class Watched:
-    """A lookout on a thread of its own, and what it told."""
+class RunningWatcher:
+    """Runs a process watcher in a thread and records its callbacks."""
 
     def __init__(self, config, **options):
-        self.found, self.passed_over, self.left_out, self.pulses = [], [], [], []
-        self.lookout = ProcessWatcher(
+        self.matches, self.ignored, self.dropped_patterns, self.heartbeats = [], [], [], []
+        self.watcher = ProcessWatcher(
             options.pop("belonging", None) or ProcessFilter(),
-            lambda process, pattern: self.found.append((process.pid, pattern)),
-            on_ignored=lambda process, pattern, why: self.passed_over.append((process.pid, pattern, why)),
-            on_pattern_dropped=lambda part, daemon: self.left_out.append((part, daemon)),
-            on_healthy=lambda: self.pulses.append(self.lookout.source),
+            lambda process, pattern: self.matches.append((process.pid, pattern)),
+            on_ignored=lambda process, pattern, why: self.ignored.append((process.pid, pattern, why)),
+            on_pattern_dropped=lambda part, daemon: self.dropped_patterns.append((part, daemon)),
+            on_healthy=lambda: self.heartbeats.append(self.watcher.source),
             **{"rests": False, **options},
         )
-        self.lookout.configure(config)
-        self._thread = threading.Thread(target=self.lookout.run, daemon=True)
+        self.watcher.configure(config)
+        self._thread = threading.Thread(target=self.watcher.run, daemon=True)
 
     def __enter__(self):
         self._thread.start()
-        eventually(lambda: not self.lookout._needs_full_scan)  # the first look is over
+        eventually(lambda: not self.watcher._needs_full_scan)  # Wait for the initial scan.
         return self
 
     def __exit__(self, *_):
-        self.lookout.stop()
-        self._thread.join(PATIENCE)
+        self.watcher.stop()
+        self._thread.join(TIMEOUT_SECONDS)
         assert not self._thread.is_alive()
 
 
 @pytest.fixture
-def watched():
-    return Watched
+def watch_with_config():
+    return RunningWatcher
 
 
 @pytest.fixture(params=["events", "polling"])
-def watching(request, why_no_events):
-    """Makes lookouts that hear, and such that look. Where nothing may be heard, both look."""
+def watch_for(request, no_events_reason):
+    """Return a watcher factory, once for kernel events and once for polling.
+
+    Both variants poll if kernel events are unavailable.
+    """
 
     def make(*commands, arguments=(), **options):
         config = AgentConfig(tuple(name.encode() for name in commands), tuple(arguments), 0.02)
-        return Watched(config, events=request.param == "events", **options)
+        return RunningWatcher(config, events=request.param == "events", **options)
 
-    make.source = "polling" if request.param == "polling" or why_no_events else "events"
+    make.source = "polling" if request.param == "polling" or no_events_reason else "events"
     return make

@@ -1,4 +1,4 @@
-"""Kubeconfigs as people have them: several contexts, files beside them, plugins."""
+"""Tests for kubeconfig files with several contexts, file references and exec plugins."""
 
 import pytest
 import yaml
@@ -20,7 +20,7 @@ CONFIG = {
 }
 
 
-def test_the_current_context_stands_alone_with_the_content_of_its_files(tmp_path):
+def test_current_context_is_extracted_with_files_inlined(tmp_path):
     (tmp_path / "pki").mkdir()
     (tmp_path / "pki" / "ca.crt").write_text("certificate")
     (tmp_path / "token").write_text("abc\n")
@@ -34,18 +34,18 @@ def test_the_current_context_stands_alone_with_the_content_of_its_files(tmp_path
     assert "secret" not in str(context.to_json())
 
 
-def test_a_file_that_is_not_there_is_named(tmp_path):
+def test_missing_referenced_file_is_named_in_error(tmp_path):
     with pytest.raises(ValueError, match=r"pki/ca\.crt: No such file"):
         KubeconfigContext.from_kubeconfig(CONFIG, tmp_path)
 
 
-def test_somebody_else_is_impersonated_with_the_same_login():
+def test_impersonation_keeps_credentials():
     context = KubeconfigContext({"server": "http://x"}, {"token": "abc"})
     assert context.impersonating("jane", ("devs",)).user == {"token": "abc", "as": "jane", "as-groups": ["devs"]}
     assert context.impersonating("jane").user == {"token": "abc", "as": "jane"}
 
 
-def test_a_login_by_a_plugin_is_refused_and_named():
+def test_exec_plugin_is_rejected():
     context = KubeconfigContext({"server": "https://x"}, {"exec": {"command": "aws"}})
     with pytest.raises(ValueError, match=r"'exec'.*use a token"):
         HttpClient.from_kubeconfig(context.to_json())

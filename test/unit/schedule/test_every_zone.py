@@ -1,6 +1,6 @@
-"""Schedules by chance around every change of every zone's clocks, against minute by minute reading of the wall clock.
+"""Compare random schedules with a minute-by-minute reference around UTC offset changes in every time zone.
 
-By default it takes a sample; SCHEDULE_WHOLE=1 takes everything, SCHEDULE_SEED other schedules.
+Only a sample runs by default. Set SCHEDULE_WHOLE=1 to run everything and SCHEDULE_SEED to get other schedules.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from homelab_autoscaler.schedule import parser
 from homelab_autoscaler.schedule.window import ScheduleOverride, WindowChange, is_window_open, next_change
 
 PARTS = 16
-EACH = 4 if WHOLE else 3
-"""Schedules for each change of clocks that is looked at, at least."""
-KIND = 40
-"""Schedules for each kind of change when everything is looked at, at least."""
+SCHEDULES_PER_SHIFT = 4 if WHOLE else 3
+"""Minimum number of schedules for each tested offset change."""
+SCHEDULES_PER_KIND = 40
+"""Minimum number of schedules for each kind of offset change in a full run."""
 MINUTE = timedelta(minutes=1)
 HOUR = timedelta(hours=1)
 DAY = timedelta(days=1)
-OTHERS = (
+UNUSUAL_SHIFTS = (
     ZoneTransition("Pacific/Apia", datetime(2011, 12, 30, 10, tzinfo=UTC), timedelta(hours=-10), timedelta(hours=14)),
     ZoneTransition(
         "Australia/Lord_Howe", datetime(2026, 4, 4, 15, tzinfo=UTC), timedelta(hours=11), timedelta(hours=10.5)
@@ -40,51 +40,51 @@ OTHERS = (
     ZoneTransition("Africa/Casablanca", datetime(2026, 2, 15, 2, tzinfo=UTC), timedelta(hours=1), timedelta(0)),
     ZoneTransition("Antarctica/Troll", datetime(2026, 3, 29, 1, tzinfo=UTC), timedelta(0), timedelta(hours=2)),
 )
-"""Changes that are unlike others: a day that never was, half an hour, winter as the exception, Ramadan, two hours."""
+"""Unusual changes: a skipped day, a half-hour shift, negative DST, Ramadan and a two-hour shift."""
 
 pytestmark = pytest.mark.timeout(3600 if WHOLE else 120)
 
 
-def judge(zone, near, number):
-    """One schedule by chance around an instant."""
+def check_random_schedule(zone, near, number):
+    """Check one random schedule around the given time, and add the seed to any failure."""
     try:
-        compare(zone, near, number)
+        compare_with_reference(zone, near, number)
     except Exception as error:
         error.add_note(f"SCHEDULE_SEED={SEED}: {zone}, around {near}, schedule {number}")
         raise
 
 
-def compare(zone, near, number):
-    """By the minute for two days, by the hour for fourteen."""
-    chance = random.Random(f"{SEED} {zone} {near} {number}")
-    place = zones.load_zone(zone)
-    said = random_schedule(chance, zone, near.astimezone(place))
-    calendar = parser.parse_schedule(said.to_schedule(chance))
+def compare_with_reference(zone, near, number):
+    """Compare with the reference at every minute of two days and at every hour of fourteen days."""
+    rng = random.Random(f"{SEED} {zone} {near} {number}")
+    tz = zones.load_zone(zone)
+    reference = random_schedule(rng, zone, near.astimezone(tz))
+    calendar = parser.parse_schedule(reference.to_schedule(rng))
     override = None
-    if chance.random() < 0.2:
-        override = ScheduleOverride(near + chance.randint(-2000, 2000) * MINUTE, open=chance.random() < 0.5)
+    if rng.random() < 0.2:
+        override = ScheduleOverride(near + rng.randint(-2000, 2000) * MINUTE, open=rng.random() < 0.5)
 
     def expected(instant):
         if override and instant < override.until:
             return override.open
-        return said.is_open_at(instant.astimezone(place))
+        return reference.is_open_at(instant.astimezone(tz))
 
     def check(start, count, step):
-        """Each instant by itself, and what comes next from each change on."""
+        """Check the state at each step. Return the initial state and the times at which it changes."""
         states = [expected(start + index * step) for index in range(count)]
         assert [is_window_open(calendar, start + index * step, override) for index in range(count)] == states
         edges = [start + index * step for index in range(1, count) if states[index] != states[index - 1]]
         return states[0], edges
 
     is_open, edges = check(near - DAY, 2 * 1440, MINUTE)
-    asked = near - DAY
+    start_time = near - DAY
     for edge in edges:
         is_open = not is_open
-        between = asked + chance.random() * (edge - asked)
-        for instant in (asked, between, edge - timedelta(microseconds=1)):
+        between = start_time + rng.random() * (edge - start_time)
+        for instant in (start_time, between, edge - timedelta(microseconds=1)):
             assert next_change(calendar, instant, override) == WindowChange(edge, is_open)
-        asked = edge
-    after = next_change(calendar, asked, override)
+        start_time = edge
+    after = next_change(calendar, start_time, override)
     assert after is None or (after.at >= near + DAY and after.opens is not is_open)
 
     check(near - 7 * DAY, 14 * 24, HOUR)
@@ -93,47 +93,49 @@ def compare(zone, near, number):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("part", range(PARTS))
-def test_around_each_change_of_clocks_a_window_is_open_when_the_wall_clock_says_so(part):
-    looked_at = 0
+def test_window_follows_wall_clock_around_offset_changes(part):
+    checked = 0
     for number, (kind, members) in enumerate(transitions_by_kind().items()):
         if number % PARTS != part:
             continue
-        each = max(EACH, -(-KIND // len(members))) if WHOLE else EACH
+        schedule_count = (
+            max(SCHEDULES_PER_SHIFT, -(-SCHEDULES_PER_KIND // len(members))) if WHOLE else SCHEDULES_PER_SHIFT
+        )
         for shift in members if WHOLE else [random.Random(f"{SEED} {kind}").choice(members)]:
-            for schedule in range(each):
-                judge(shift.zone, shift.at, schedule)
-                looked_at += 1
-    assert looked_at
+            for schedule in range(schedule_count):
+                check_random_schedule(shift.zone, shift.at, schedule)
+                checked += 1
+    assert checked
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-1")
-@pytest.mark.parametrize("shift", OTHERS, ids=lambda shift: shift.zone)
-def test_around_changes_that_are_unlike_others(shift):
+@pytest.mark.parametrize("shift", UNUSUAL_SHIFTS, ids=lambda shift: shift.zone)
+def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
     assert [found.started_at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
     assert zones.next_offset_change(zones.load_zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
-    for schedule in range(KIND):
-        judge(shift.zone, shift.at, schedule)
+    for schedule in range(SCHEDULES_PER_KIND):
+        check_random_schedule(shift.zone, shift.at, schedule)
 
 
-def test_where_clocks_are_never_changed():
+def test_window_follows_wall_clock_in_zones_with_fixed_offset():
     changed = {shift.zone for members in transitions_by_kind().values() for shift in members}
-    still = [zone for zone in distinct_zones() if zone not in changed]
-    assert len(still) > 100
-    for zone in still if WHOLE else random.Random(SEED).sample(still, 5):
-        for schedule in range(EACH):
-            judge(zone, datetime(2026, 2, 28, 12, tzinfo=UTC), schedule)
+    fixed_offset_zones = [zone for zone in distinct_zones() if zone not in changed]
+    assert len(fixed_offset_zones) > 100
+    for zone in fixed_offset_zones if WHOLE else random.Random(SEED).sample(fixed_offset_zones, 5):
+        for schedule in range(SCHEDULES_PER_SHIFT):
+            check_random_schedule(zone, datetime(2026, 2, 28, 12, tzinfo=UTC), schedule)
 
 
-def test_no_change_of_clocks_is_missed():
-    """Looked for four times a day over two generations, since rules of the past are odder than those of today.
+def test_every_offset_change_is_found():
+    """Compare with sampling every six hours from 1973 to 2040, because historical rules are more irregular.
 
-    Liberia was the last to change its clocks at a part of a minute, in 1972.
+    The last offset change that was not on a whole minute was Liberia's, in 1972.
     """
     first, last = datetime(1973, 1, 1, tzinfo=UTC), datetime(2040, 1, 1, tzinfo=UTC)
     for zone in distinct_zones() if WHOLE else ("Europe/Lisbon",):
-        place, at, found = zones.load_zone(zone), first, []
-        while (shift := zones.next_offset_change(place, at, last)) is not None:
+        tz, at, found = zones.load_zone(zone), first, []
+        while (shift := zones.next_offset_change(tz, at, last)) is not None:
             found.append(shift)
             at = shift
         assert found == [shift.at for shift in zone_transitions(zone, first, last, 6 * HOUR)], zone

@@ -1,4 +1,4 @@
-"""The numbers of the model: their defaults, how they add up, how they scale, and what a bad one says."""
+"""Operator settings: defaults, derived timeouts, time scaling and validation."""
 
 import re
 from datetime import timedelta
@@ -18,7 +18,7 @@ def no_settings_in_the_environment(monkeypatch):
 
 
 @pytest.mark.requirement("CLAIM-109", "STATE-78")
-def test_the_boot_budget_is_twelve_minutes_ten():
+def test_default_boot_budget_is_730_seconds():
     assert Settings().boot_budget == timedelta(minutes=12, seconds=10).total_seconds()
 
 
@@ -35,14 +35,14 @@ def test_the_boot_budget_is_twelve_minutes_ten():
         (None, 60, 730.0),
     ],
 )
-def test_a_boot_window_is_the_longer_of_budget_and_claim_plus_the_slots_excess(
+def test_boot_window_is_max_of_budget_and_provision_time_plus_job_excess(
     max_node_provision_time, timeout_seconds, window
 ):
     assert Settings().boot_window(max_node_provision_time, timeout_seconds) == window
 
 
 @pytest.mark.requirement("CLAIM-85", "STATE-57")
-def test_an_operation_is_stuck_only_past_a_whole_boot_window_and_a_lock_window():
+def test_stuck_threshold_is_boot_window_plus_lock_timeout():
     settings = Settings()
     assert settings.stuck_threshold() == 1030.0
     assert settings.stuck_threshold(timedelta(hours=1), 600) == 3600.0 + 300.0 + 300.0
@@ -50,14 +50,14 @@ def test_an_operation_is_stuck_only_past_a_whole_boot_window_and_a_lock_window()
 
 
 @pytest.mark.requirement("CLAIM-111")
-def test_a_slots_own_timeout_lengthens_the_job_and_never_shortens_our_budget():
+def test_slot_timeout_can_only_lengthen_job_timeout():
     assert Settings().effective_job_timeout(None) == 300.0
     assert Settings().effective_job_timeout(100) == 300.0
     assert Settings().effective_job_timeout(450) == 450.0
 
 
 @pytest.mark.requirement("CLAIM-126")
-def test_scaling_divides_every_time_and_keeps_counts_and_fractions():
+def test_scaling_divides_durations_and_keeps_counts_and_fractions():
     plain, fast = Settings(), Settings().scaled(10)
     kept = {
         "max_attempts",
@@ -74,13 +74,13 @@ def test_scaling_divides_every_time_and_keeps_counts_and_fractions():
 
 
 @pytest.mark.parametrize("factor", [0, -1, float("inf"), float("nan")])
-def test_a_factor_that_would_stop_or_reverse_time_is_refused(factor):
+def test_scale_factor_must_be_positive_and_finite(factor):
     with pytest.raises(ValueError, match="positive number"):
         Settings().scaled(factor)
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("360", 360.0), ("6m", 360.0), ("1.5s", 1.5)])
-def test_the_environment_sets_a_time_in_seconds_or_as_a_duration(monkeypatch, text, seconds):
+def test_environment_variable_accepts_seconds_or_duration(monkeypatch, text, seconds):
     monkeypatch.setenv("HOMELAB_AUTOSCALER_JOB_TIMEOUT", text)
     assert Settings().job_timeout == seconds
 
@@ -96,34 +96,34 @@ def test_the_environment_sets_a_time_in_seconds_or_as_a_duration(monkeypatch, te
         ("mass_failure_fraction", 1.5, "less than or equal to 1"),
     ],
 )
-def test_a_bad_number_is_refused_by_the_name_of_its_field(field, value, says):
-    with pytest.raises(ValidationError) as refused:
+def test_invalid_value_error_names_field(field, value, says):
+    with pytest.raises(ValidationError) as raised:
         Settings(**{field: value})
-    assert field in str(refused.value)
-    assert says in str(refused.value)
+    assert field in str(raised.value)
+    assert says in str(raised.value)
 
 
-def test_zero_means_by_hand_only_for_exhaustion():
+def test_exhausted_after_accepts_zero():
     assert Settings(exhausted_after=0).exhausted_after == 0
 
 
-def test_a_misspelt_setting_is_refused_by_its_name():
+def test_unknown_setting_is_rejected_by_name():
     with pytest.raises(ValidationError, match="job_timout"):
         Settings(job_timout=5)
 
 
-def test_settings_cannot_be_changed_once_made():
+def test_settings_are_immutable():
     with pytest.raises(ValidationError, match="frozen"):
         Settings().job_timeout = 1.0
 
 
-def test_every_setting_says_what_it_is_and_where_it_comes_from():
+def test_every_setting_has_description():
     for name, field in Settings.model_fields.items():
         assert field.description, name
         assert "section" in field.description or "state management" in field.description, name
 
 
-def test_a_pool_adds_to_a_boot_only_what_it_allows_beyond_the_budget():
+def test_surplus_is_provision_time_beyond_boot_budget():
     settings = Settings()
     assert settings.extra_provision_time(None) == 0
     assert settings.extra_provision_time(timedelta(minutes=12)) == 0
@@ -131,8 +131,8 @@ def test_a_pool_adds_to_a_boot_only_what_it_allows_beyond_the_budget():
 
 
 @pytest.mark.requirement("CHANGE-5")
-def test_every_setting_is_read_somewhere():
-    """A flag that changes nothing would be a promise that nobody keeps."""
+def test_every_setting_is_used():
+    """A setting that no code reads would be a flag without effect."""
     texts = [path.read_text() for path in Path(homelab_autoscaler.__file__).parent.rglob("*.py")]
     read = {name for text in texts for name in re.findall(r"(?<=\.)\w+", text)}
     assert set(Settings.model_fields) - read == set()

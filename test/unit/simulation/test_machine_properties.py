@@ -1,4 +1,4 @@
-"""Whatever happens to a machine in whatever order, power, kubelet and ledger stay consistent."""
+"""Property test: a simulated machine's power state, kubelet and ledger stay consistent under any events."""
 
 import asyncio
 import itertools
@@ -22,13 +22,13 @@ STEPS = st.one_of(
 )
 
 
-def consistent(machine):
+def assert_consistent(machine):
     alive = machine.kubelet is not None
     assert not (alive and machine.power in (Power.OFF, Power.BOOTING, Power.CRASHED)), machine.power
     assert alive or machine.power is not Power.UP, machine.power
     assert machine.is_on == (machine.power is not Power.OFF)
     powers = [power for _, power in machine.history]
-    assert all(one is not other for one, other in itertools.pairwise(powers)), "history holds changes only"
+    assert all(one is not other for one, other in itertools.pairwise(powers)), "history must not repeat a state"
     if powers:
         assert powers[-1] is machine.power
 
@@ -37,13 +37,13 @@ def consistent(machine):
 @example(steps=[61.0, "off", 1.0, "on", 1.0], initially_on=True)
 @settings(max_examples=150, deadline=None)
 @given(steps=st.lists(STEPS, max_size=25), initially_on=st.booleans())
-def test_every_order_of_events_leaves_a_consistent_machine(steps, initially_on):
-    async def story():
+def test_machine_stays_consistent_for_any_event_order(steps, initially_on):
+    async def scenario():
         clock = ManualSandboxClock()
         ledger = PowerLedger(clock.now)
-        around = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
+        environment = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
         spec = MachineSpec("m1", behaviour=Behaviour(join_refused=True), initially_on=initially_on)
-        fleet = Fleet(around, [spec])
+        fleet = Fleet(environment, [spec])
         fleet.start()
         machine = fleet["m1"]
         sent = 0
@@ -65,13 +65,13 @@ def test_every_order_of_events_leaves_a_consistent_machine(steps, initially_on):
                     await clock.advance(step)
                 case _:
                     machine.change(machine.behaviour.changed(step))
-            consistent(machine)
+            assert_consistent(machine)
             assert len(ledger.entries()) == sent
         machine.change(Behaviour(join_refused=True, power_off=Firmware.OBEY))
         machine.command("off", "last")
         await clock.advance(100)
-        consistent(machine)
-        assert machine.power is Power.OFF, "an obeying machine that is turned off is off in the end"
+        assert_consistent(machine)
+        assert machine.power is Power.OFF, "working firmware must eventually power off"
         await fleet.close()
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -12,17 +12,17 @@ from kube_sandbox.clock import ManualSandboxClock
 from kube_sandbox.kubelet.node_agent import KubeletTimings
 
 
-def scenario(story, *specs, path=None):
-    """Run a story with a fleet whose kubelets are not let in, so that no server is needed."""
+def run_scenario(body, *specs, path=None):
+    """Run `body(clock, fleet)`. By default kubelets cannot join, so no API server is needed."""
 
     async def run():
         clock = ManualSandboxClock()
         ledger = PowerLedger(clock.now, path)
-        around = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
-        fleet = Fleet(around, specs or [spec()])
+        environment = MachineContext(clock, ledger, lambda user: None, KubeletTimings())
+        fleet = Fleet(environment, specs or [spec()])
         fleet.start()
         try:
-            await story(clock, fleet)
+            await body(clock, fleet)
         finally:
             await fleet.close()
 
@@ -33,12 +33,12 @@ def spec(name="m1", *, initially_on=False, **behaviour):
     return MachineSpec(name, behaviour=Behaviour(join_refused=True, **behaviour), initially_on=initially_on)
 
 
-def commands(fleet):
+def ledger_commands(fleet):
     return [(entry.command, entry.sender, entry.result) for entry in fleet.ledger.entries()]
 
 
-def test_a_machine_comes_up_after_firmware_delay_and_boot():
-    async def story(clock, fleet):
+def test_machine_is_up_after_firmware_delay_and_boot_time():
+    async def body(clock, fleet):
         machine = fleet["m1"]
         assert machine.command("on", "job-1").acknowledged
         assert machine.power is Power.OFF
@@ -48,13 +48,13 @@ def test_a_machine_comes_up_after_firmware_delay_and_boot():
         assert machine.power is Power.BOOTING
         await clock.advance(1)
         assert machine.power is Power.UP
-        assert commands(fleet) == [("on", "job-1", "accepted")]
+        assert ledger_commands(fleet) == [("on", "job-1", "accepted")]
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_a_machine_goes_down_after_its_system_has_stopped():
-    async def story(clock, fleet):
+def test_machine_powers_off_after_os_shutdown():
+    async def body(clock, fleet):
         machine = fleet["m1"]
         await clock.advance(61)
         machine.command("off", "job-2")
@@ -65,33 +65,33 @@ def test_a_machine_goes_down_after_its_system_has_stopped():
         assert machine.power is Power.OFF
         assert machine.kubelet is None
 
-    scenario(story, spec(initially_on=True))
+    run_scenario(body, spec(initially_on=True))
 
 
-def test_a_machine_that_is_off_already_says_so():
-    async def story(clock, fleet):
+def test_power_off_when_already_off_is_recorded_as_unchanged():
+    async def body(clock, fleet):
         fleet["m1"].command("off", "job")
         await clock.advance(100)
         assert fleet["m1"].history == []
-        assert commands(fleet) == [("off", "job", "unchanged")]
+        assert ledger_commands(fleet) == [("off", "job", "unchanged")]
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_a_second_on_during_the_boot_changes_nothing_but_is_in_the_ledger():
-    async def story(clock, fleet):
+def test_power_on_during_boot_is_recorded_as_unchanged():
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         await clock.advance(30)
         fleet["m1"].command("on", "b")
         await clock.advance(31)
         assert fleet["m1"].power is Power.UP
-        assert commands(fleet) == [("on", "a", "accepted"), ("on", "b", "unchanged")]
+        assert ledger_commands(fleet) == [("on", "a", "accepted"), ("on", "b", "unchanged")]
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_off_during_the_boot_turns_the_machine_back():
-    async def story(clock, fleet):
+def test_power_off_during_boot_aborts_boot():
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         await clock.advance(30)
         fleet["m1"].command("off", "b")
@@ -100,41 +100,41 @@ def test_off_during_the_boot_turns_the_machine_back():
         await clock.advance(600)
         assert fleet["m1"].power is Power.OFF
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_a_lying_firmware_confirms_and_does_nothing():
-    async def story(clock, fleet):
+def test_lying_firmware_acknowledges_but_ignores_command():
+    async def body(clock, fleet):
         assert fleet["m1"].command("on", "a").acknowledged
         await clock.advance(600)
         assert fleet["m1"].power is Power.OFF
-        assert commands(fleet) == [("on", "a", "ignored")]
+        assert ledger_commands(fleet) == [("on", "a", "ignored")]
 
-    scenario(story, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.LIE)))
+    run_scenario(body, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.LIE)))
 
 
-def test_a_refusing_firmware_does_nothing_and_says_so():
-    async def story(clock, fleet):
+def test_refusing_firmware_rejects_command():
+    async def body(clock, fleet):
         assert not fleet["m1"].command("on", "a").acknowledged
         await clock.advance(600)
         assert fleet["m1"].power is Power.OFF
-        assert commands(fleet) == [("on", "a", "refused")]
+        assert ledger_commands(fleet) == [("on", "a", "refused")]
 
-    scenario(story, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.REFUSE)))
+    run_scenario(body, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.REFUSE)))
 
 
-def test_a_lost_reply_is_no_lost_command():
-    async def story(clock, fleet):
+def test_command_takes_effect_when_reply_is_lost():
+    async def body(clock, fleet):
         assert not fleet["m1"].command("on", "a").acknowledged
         await clock.advance(61)
         assert fleet["m1"].power is Power.UP
-        assert commands(fleet) == [("on", "a", "accepted")]
+        assert ledger_commands(fleet) == [("on", "a", "accepted")]
 
-    scenario(story, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.LATE, join_refused=True)))
+    run_scenario(body, MachineSpec("m1", behaviour=Behaviour(power_on=Firmware.LATE, join_refused=True)))
 
 
-def test_a_dead_machine_draws_power_and_never_comes_up():
-    async def story(clock, fleet):
+def test_dead_machine_powers_on_but_never_finishes_booting():
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         await clock.advance(3600)
         assert fleet["m1"].power is Power.BOOTING
@@ -142,11 +142,11 @@ def test_a_dead_machine_draws_power_and_never_comes_up():
         await clock.advance(1)
         assert fleet["m1"].power is Power.OFF
 
-    scenario(story, spec(dead=True))
+    run_scenario(body, spec(dead=True))
 
 
-def test_a_crashed_machine_stays_on_until_it_is_turned_off():
-    async def story(clock, fleet):
+def test_crashed_machine_stays_on_until_powered_off():
+    async def body(clock, fleet):
         await clock.advance(61)
         fleet["m1"].crash()
         assert fleet["m1"].power is Power.CRASHED
@@ -155,11 +155,11 @@ def test_a_crashed_machine_stays_on_until_it_is_turned_off():
         await clock.advance(1)
         assert fleet["m1"].power is Power.OFF
 
-    scenario(story, spec(initially_on=True))
+    run_scenario(body, spec(initially_on=True))
 
 
-def test_a_reboot_starts_another_kubelet_without_a_power_command():
-    async def story(clock, fleet):
+def test_reboot_starts_new_kubelet_without_power_command():
+    async def body(clock, fleet):
         await clock.advance(61)
         first = fleet["m1"].kubelet
         fleet["m1"].reboot()
@@ -167,13 +167,13 @@ def test_a_reboot_starts_another_kubelet_without_a_power_command():
         await clock.advance(60)
         assert fleet["m1"].power is Power.UP
         assert fleet["m1"].kubelet not in (None, first)
-        assert commands(fleet) == []
+        assert ledger_commands(fleet) == []
 
-    scenario(story, spec(initially_on=True))
+    run_scenario(body, spec(initially_on=True))
 
 
-def test_pulling_the_plug_ends_everything_between_two_instants():
-    async def story(clock, fleet):
+def test_power_cut_stops_machine_immediately():
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         await clock.advance(30)
         fleet["m1"].cut_power()
@@ -184,73 +184,73 @@ def test_pulling_the_plug_ends_everything_between_two_instants():
         await clock.advance(61)
         assert fleet["m1"].power is Power.UP
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_the_button_turns_a_machine_on_and_off_and_leaves_its_own_trace():
-    async def story(clock, fleet):
+def test_power_button_toggles_power_and_is_recorded():
+    async def body(clock, fleet):
         fleet["m1"].press_button()
         await clock.advance(61)
         assert fleet["m1"].power is Power.UP
         fleet["m1"].press_button()
         await clock.advance(6)
         assert fleet["m1"].power is Power.OFF
-        assert [sender for _, sender, _ in commands(fleet)] == ["hand", "hand"]
+        assert [sender for _, sender, _ in ledger_commands(fleet)] == ["hand", "hand"]
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_an_unknown_command_is_refused_and_not_written():
-    async def story(clock, fleet):
+def test_unknown_command_is_rejected_and_not_recorded():
+    async def body(clock, fleet):
         with pytest.raises(ValueError, match='send "on" or "off"'):
             fleet["m1"].command("explode", "a")
-        assert commands(fleet) == []
+        assert ledger_commands(fleet) == []
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_changed_behaviour_counts_from_the_next_boot():
-    async def story(clock, fleet):
+def test_behaviour_change_applies_to_next_boot():
+    async def body(clock, fleet):
         machine = fleet["m1"]
         machine.change(machine.behaviour.changed({"boot_seconds": 5, "firmware_delay": 0}))
         machine.command("on", "a")
         await clock.advance(5)
         assert machine.power is Power.UP
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_listeners_hear_every_change_of_power():
-    async def story(clock, fleet):
-        heard = []
-        fleet["m1"].on_change(lambda machine: heard.append(machine.power))
+def test_listeners_receive_every_power_change():
+    async def body(clock, fleet):
+        states = []
+        fleet["m1"].on_change(lambda machine: states.append(machine.power))
         fleet["m1"].command("on", "a")
         await clock.advance(61)
         fleet["m1"].command("off", "b")
         await clock.advance(6)
-        assert heard == [Power.BOOTING, Power.UP, Power.STOPPING, Power.OFF]
-        assert [power for _, power in fleet["m1"].history] == heard
+        assert states == [Power.BOOTING, Power.UP, Power.STOPPING, Power.OFF]
+        assert [power for _, power in fleet["m1"].history] == states
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_two_machines_of_one_name_are_refused():
+def test_duplicate_machine_name_is_rejected():
     with pytest.raises(ValueError, match='"m1" is declared twice'):
-        scenario(None, spec(), spec())
+        run_scenario(None, spec(), spec())
 
 
-def test_an_unknown_machine_is_named_with_those_that_are_there():
-    async def story(clock, fleet):
+def test_unknown_machine_error_lists_known_machines():
+    async def body(clock, fleet):
         with pytest.raises(KeyError, match='no machine "m9": there is m1'):
             fleet["m9"]
 
-    scenario(story)
+    run_scenario(body)
 
 
-def test_the_ledger_is_on_disk_before_the_answer_and_goes_on_after_a_restart(tmp_path):
+def test_ledger_is_written_before_reply_and_survives_restart(tmp_path):
     path = tmp_path / "ledger.jsonl"
 
-    async def story(clock, fleet):
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         lines = [json.loads(line) for line in path.read_text().splitlines()]
         assert lines[-1] | {"time": ""} == {
@@ -261,20 +261,20 @@ def test_the_ledger_is_on_disk_before_the_answer_and_goes_on_after_a_restart(tmp
             "result": "accepted",
         }
 
-    scenario(story, path=path)
-    scenario(story, path=path)
+    run_scenario(body, path=path)
+    run_scenario(body, path=path)
     assert len(path.read_text().splitlines()) == 2
 
 
-def test_ledger_entries_can_be_chosen_by_machine_and_command():
-    async def story(clock, fleet):
+def test_ledger_filters_by_machine_and_command():
+    async def body(clock, fleet):
         fleet["m1"].command("on", "a")
         fleet["m2"].command("on", "b")
         fleet["m2"].command("off", "c")
         assert [entry.sender for entry in fleet.ledger.entries("m2")] == ["b", "c"]
         assert [entry.sender for entry in fleet.ledger.entries(command="on")] == ["a", "b"]
 
-    scenario(story, spec("m1"), spec("m2"))
+    run_scenario(body, spec("m1"), spec("m2"))
 
 
 @pytest.mark.parametrize(
@@ -288,20 +288,20 @@ def test_ledger_entries_can_be_chosen_by_machine_and_command():
         ({"startup_taints": [{"key": "a"}]}, "startup_taints: must be a list of taints"),
     ],
 )
-def test_impossible_behaviour_is_refused_with_the_field_and_the_fix(values, message):
+def test_invalid_behaviour_error_names_field_and_fix(values, message):
     with pytest.raises(ValueError, match=message.replace("(", r"\(")):
         Behaviour().changed(values)
 
 
-def test_a_scaled_behaviour_is_faster_and_otherwise_the_same():
+def test_scaling_behaviour_shortens_only_delays():
     fast = Behaviour(clock_skew=3600, startup_taints_clear=10, dead=True).scaled(20)
     assert (fast.boot_seconds, fast.firmware_delay, fast.stop_seconds) == (3.0, 0.05, 0.25)
     assert fast.startup_taints_clear == 0.5
     assert (fast.clock_skew, fast.dead) == (3600, True)
 
 
-def test_a_declared_machine_has_what_was_declared():
-    found = machine_from_json(
+def test_machine_spec_is_parsed_from_json():
+    parsed = machine_from_json(
         {
             "name": "blade",
             "nodeName": "blade.lan",
@@ -313,9 +313,9 @@ def test_a_declared_machine_has_what_was_declared():
         },
         "machines[0]",
     )
-    assert (found.name, found.node_spec.name, found.initially_on) == ("blade", "blade.lan", True)
-    assert found.node_spec.capacity == {"pods": "110", "cpu": "8"}
-    assert found.behaviour.boot_seconds == 90
+    assert (parsed.name, parsed.node_spec.name, parsed.initially_on) == ("blade", "blade.lan", True)
+    assert parsed.node_spec.capacity == {"pods": "110", "cpu": "8"}
+    assert parsed.behaviour.boot_seconds == 90
 
 
 @pytest.mark.parametrize(
@@ -330,7 +330,7 @@ def test_a_declared_machine_has_what_was_declared():
         ({"name": "a", "labels": ["x"]}, "machines.0..labels: must be a mapping"),
     ],
 )
-def test_a_bad_declaration_names_field_and_fix(entry, message):
+def test_invalid_machine_spec_error_names_field_and_fix(entry, message):
     with pytest.raises(ValueError, match=message):
         machine_from_json(entry, "machines[0]")
 
@@ -338,13 +338,13 @@ def test_a_bad_declaration_names_field_and_fix(entry, message):
 def test_machines_are_read_from_a_file(tmp_path):
     path = tmp_path / "machines.yaml"
     path.write_text("machines:\n- name: a\n- name: b\n  initiallyOn: true\n")
-    assert [(found.name, found.initially_on) for found in machines_from_file(path)] == [("a", False), ("b", True)]
+    assert [(parsed.name, parsed.initially_on) for parsed in machines_from_file(path)] == [("a", False), ("b", True)]
 
 
 @pytest.mark.parametrize(
     ("text", "message"), [("a: [", "not YAML"), ("x: 1", "must hold a list"), (None, "No such file")]
 )
-def test_an_unreadable_file_is_named(tmp_path, text, message):
+def test_unreadable_file_is_named_in_error(tmp_path, text, message):
     path = tmp_path / "machines.yaml"
     if text is not None:
         path.write_text(text)

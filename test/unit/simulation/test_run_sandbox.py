@@ -15,7 +15,7 @@ from homelab_simulation.run_sandbox import SandboxFlags, run
         ({"attach": "none.kubeconfig"}, "none.kubeconfig: No such file or directory"),
     ],
 )
-def test_what_makes_no_sense_is_one_sentence(tmp_path, flags, message):
+def test_invalid_sandbox_flags_raise_usage_error(tmp_path, flags, message):
     (tmp_path / "bad.yaml").write_text("- name: a\n  capacity: {memory: 16 cores}\n")
     (tmp_path / "good.yaml").write_text("- name: a\n")
     paths = {name: tmp_path / value for name, value in flags.items() if name in ("file", "attach")}

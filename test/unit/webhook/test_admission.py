@@ -39,7 +39,7 @@ def causes(decision):
 
 
 @pytest.mark.requirement("STATE-143")
-def test_a_second_live_claim_is_refused_and_the_message_names_slot_claim_and_phase(make):
+def test_second_active_claim_is_denied_with_slot_claim_and_phase(make):
     decision = claim_admission(make, make.claim("worker-01-7f4b9c", phase="booting"))(review(make.claim("second")))
     assert not decision.allowed
     assert causes(decision)["spec.slotRef"] == (
@@ -49,28 +49,28 @@ def test_a_second_live_claim_is_refused_and_the_message_names_slot_claim_and_pha
 
 
 @pytest.mark.requirement("CLAIM-28")
-def test_an_ended_claim_frees_its_slot(make):
+def test_claim_is_allowed_after_previous_claim_ended(make):
     ended = make.claim("old", phase="failed", reason="DeadlineExceeded", committed=True)
     assert claim_admission(make, ended)(review(make.claim("next"))).allowed
 
 
 @pytest.mark.requirement("CLAIM-29", "STATE-144")
 @pytest.mark.parametrize(("operation", "subresource"), [("DELETE", ""), ("UPDATE", "status"), ("UPDATE", "")])
-def test_deletes_status_writes_and_updates_are_never_refused(make, operation, subresource):
+def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresource):
     admission = claim_admission(make, make.claim("other", phase="ready"), slot=False)
     old = make.claim("mine", phase="ready")
     new = None if operation == "DELETE" else make.claim("mine", phase="failed")
     assert admission(review(new, operation, old, subresource=subresource)).allowed
 
 
-def test_a_claim_for_a_missing_slot_is_refused_by_name(make):
+def test_claim_for_missing_slot_is_denied(make):
     decision = claim_admission(make, slot=False)(review(make.claim(slot="worker-99")))
     assert causes(decision) == {"spec.slotRef": 'Not found: "worker-99" is no slot in namespace "lab"'}
 
 
 @pytest.mark.requirement("CLAIM-212")
 @pytest.mark.parametrize("call", ["Adopt", "Schedule"])
-def test_only_the_manager_claims_for_itself_and_for_schedules(make, call):
+def test_only_operator_may_create_adopt_and_schedule_claims(make, call):
     claim = make.claim(call=call)
     assert causes(claim_admission(make)(review(claim)))["spec.call"] == (
         'Forbidden: "Adopt" and "Schedule" are for the manager alone: use "Manual"'
@@ -80,14 +80,14 @@ def test_only_the_manager_claims_for_itself_and_for_schedules(make, call):
 
 
 @pytest.mark.requirement("CLAIM-120")
-def test_a_claim_without_a_deadline_is_allowed_with_a_warning(make):
+def test_claim_without_deadline_is_allowed_with_warning(make):
     assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE_WARNING]
     dated = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
     assert not claim_admission(make)(review(dated)).warnings
 
 
 @pytest.mark.parametrize(("ahead", "allowed"), [(-60, False), (0, False), (60, True)])
-def test_a_claim_whose_time_is_over_before_it_begins_is_refused_with_the_present_time(make, ahead, allowed):
+def test_already_expired_claim_is_denied_with_current_time(make, ahead, allowed):
     until = format_time(make.at(ahead))
     claim = make.claim(call="Manual", spec={"expiresAt": until, "deadlineAt": "2026-03-04T19:00:00Z"})
     decision = claim_admission(make)(review(claim))
@@ -107,7 +107,7 @@ def slot_admission(make, slots=(), claims=(), policy=None, *, group=True):
 
 
 @pytest.mark.requirement("CLAIM-216")
-def test_two_slots_cannot_name_one_node(make):
+def test_second_slot_for_same_node_is_denied(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
     decision = slot_admission(make, slots=[other])(review(make.slot()))
     assert causes(decision)["spec.kubernetesNodeName"] == (
@@ -116,7 +116,7 @@ def test_two_slots_cannot_name_one_node(make):
 
 
 @pytest.mark.requirement("CLAIM-216")
-def test_the_node_name_is_fixed_while_a_claim_is_live(make):
+def test_node_name_is_immutable_while_claim_is_active(make):
     renamed = make.slot(spec={"kubernetesNodeName": "node-new"})
     live = slot_admission(make, claims=[make.claim(phase="ready")])(review(renamed, "UPDATE", make.slot()))
     assert "end the claim first" in causes(live)["spec.kubernetesNodeName"]
@@ -125,28 +125,29 @@ def test_the_node_name_is_fixed_while_a_claim_is_live(make):
 
 
 @pytest.mark.requirement("RECLAIM-35")
-def test_a_slot_whose_owner_has_the_machine_keeps_its_node(make):
-    judge = SlotValidator(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
+def test_node_name_is_immutable_while_machine_is_reclaimed(make):
+    admission = SlotValidator(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)
     renamed = make.slot(spec={"kubernetesNodeName": "another"})
     assert (
-        "its owner has the machine" in causes(judge(review(renamed, "UPDATE", make.slot())))["spec.kubernetesNodeName"]
+        "its owner has the machine"
+        in causes(admission(review(renamed, "UPDATE", make.slot())))["spec.kubernetesNodeName"]
     )
-    assert judge(review(make.slot(), "UPDATE", make.slot())).allowed
+    assert admission(review(make.slot(), "UPDATE", make.slot())).allowed
 
 
-def test_an_unknown_group_is_a_warning_since_slots_may_come_first(make):
+def test_slot_with_unknown_group_is_allowed_with_warning(make):
     decision = slot_admission(make, group=False)(review(make.slot()))
     assert decision.allowed
     assert 'Group "pool" is not in namespace "lab" yet' in decision.warnings[0]
 
 
-def test_wake_packets_need_the_component_that_lets_them_out(make):
+def test_wake_on_lan_slot_is_denied_unless_feature_is_enabled(make):
     power = {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}, "shutdown": {"ssh": {}}}
     slot = make.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    refused = causes(slot_admission(make)(review(slot)))
-    assert "add the component config/components/wake-on-lan" in refused["spec.power.startup.wakeOnLan"]
+    errors = causes(slot_admission(make)(review(slot)))
+    assert "add the component config/components/wake-on-lan" in errors["spec.power.startup.wakeOnLan"]
     assert slot_admission(make, policy=PodPolicy(allow_wake_on_lan=True))(review(slot)).allowed
-    # A slot that was there before the component went must stay editable.
+    # An existing slot must stay editable after Wake-on-LAN is disabled.
     assert slot_admission(make)(review(slot, "UPDATE", slot)).allowed
 
 
@@ -176,25 +177,25 @@ POLICY = PodPolicy(
         ),
     ],
 )
-def test_a_slot_cannot_name_what_would_give_it_the_managers_rights(make, pod, path, text):
+def test_slot_with_disallowed_service_account_image_or_secret_is_denied(make, pod, path, text):
     slot = make.slot(spec={"startupPodSpec": {"image": "local", **pod}, "shutdownPodSpec": {"image": "local"}})
     decision = slot_admission(make, policy=POLICY)(review(slot))
     assert text in causes(decision)[path]
 
 
-def test_a_slot_from_before_a_policy_stays_editable(make):
+def test_slot_that_predates_policy_stays_editable(make):
     old = make.slot(spec={"startupPodSpec": {"image": "old"}, "shutdownPodSpec": {"image": "local"}})
     new = make.slot(spec={"startupPodSpec": {"image": "old"}, "shutdownPodSpec": {"image": "local"}, "paused": True})
     assert slot_admission(make, policy=POLICY)(review(new, "UPDATE", old)).allowed
 
 
-def test_a_slot_that_is_being_deleted_is_never_refused(make):
+def test_update_of_deleting_slot_is_always_allowed(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
     leaving = make.slot(metadata={"deletionTimestamp": "2026-03-04T09:00:00Z"})
     assert slot_admission(make, slots=[other])(review(leaving, "UPDATE", make.slot())).allowed
 
 
-def test_a_minimum_that_cannot_be_reached_is_a_warning(make):
+def test_min_size_above_slot_count_gives_warning(make):
     decision = GroupValidator(lambda ns, n: [make.slot()])(review(make.group(minSize=3)))
     assert decision.allowed
     assert "spec.minSize is 3, but the pool has 1 slots" in decision.warnings[0]
@@ -203,79 +204,79 @@ def test_a_minimum_that_cannot_be_reached_is_a_warning(make):
 STARTING = {"key": "example.com/starting", "effect": "NoSchedule"}
 
 
-def test_a_taint_that_the_pool_waits_for_cannot_be_put_on_by_a_slot(make):
+def test_slot_cannot_add_readiness_taint_of_its_pool(make):
     waiting = make.group(nodeReadinessTaints=[STARTING])
     slot = make.slot(spec={"nodeTaints": [STARTING | {"value": "x"}]})
-    said = causes(slot_admission(make, group=waiting)(review(slot)))["spec.nodeTaints[0]"]
-    assert '"example.com/starting:NoSchedule" is in nodeReadinessTaints of Group "pool"' in said
-    assert "take it out of one of the two" in said
+    result = causes(slot_admission(make, group=waiting)(review(slot)))["spec.nodeTaints[0]"]
+    assert '"example.com/starting:NoSchedule" is in nodeReadinessTaints of Group "pool"' in result
+    assert "take it out of one of the two" in result
     other_effect = make.slot(spec={"nodeTaints": [STARTING | {"effect": "NoExecute"}]})
     assert slot_admission(make, group=waiting)(review(other_effect)).allowed
-    # What stood there before the rule stays editable.
+    # A slot that already had the taint must stay editable.
     assert slot_admission(make, group=waiting)(review(slot, "UPDATE", slot)).allowed
 
 
-def test_a_taint_by_which_kubernetes_keeps_pods_away_cannot_be_put_on_by_a_slot(make):
+def test_slot_cannot_add_builtin_blocking_taint(make):
     slot = make.slot(spec={"nodeTaints": [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]})
-    said = causes(slot_admission(make)(review(slot)))["spec.nodeTaints[0]"]
-    assert '"node.kubernetes.io/not-ready:NoSchedule" is Kubernetes\' own' in said
+    result = causes(slot_admission(make)(review(slot)))["spec.nodeTaints[0]"]
+    assert '"node.kubernetes.io/not-ready:NoSchedule" is Kubernetes\' own' in result
 
 
-def test_a_pool_cannot_begin_to_wait_for_a_taint_that_a_slot_puts_on(make):
+def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     slot = make.slot(spec={"nodeTaints": [STARTING]})
-    judge = GroupValidator(lambda ns, n: [slot])
+    admission = GroupValidator(lambda ns, n: [slot])
     waiting = make.group(nodeReadinessTaints=[STARTING])
-    said = causes(judge(review(waiting, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
-    assert 'slot "worker-01" spec.nodeTaints[0]' in said
-    assert judge(review(waiting, "UPDATE", waiting)).allowed
+    result = causes(admission(review(waiting, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
+    assert 'slot "worker-01" spec.nodeTaints[0]' in result
+    assert admission(review(waiting, "UPDATE", waiting)).allowed
 
 
-def test_a_pool_of_which_nobody_knows_the_size_is_a_warning(make):
-    judge = GroupValidator(lambda ns, n: [make.slot()])
-    (said,) = judge(review(make.group())).warnings
-    assert "how much cpu and memory" in said
-    assert "spec.template.capacity" in said
-    (said,) = judge(review(make.group(template={"capacity": {"cpu": "4"}}))).warnings
-    assert "how much memory a machine" in said
+def test_pool_without_capacity_gives_warning(make):
+    admission = GroupValidator(lambda ns, n: [make.slot()])
+    (result,) = admission(review(make.group())).warnings
+    assert "how much cpu and memory" in result
+    assert "spec.template.capacity" in result
+    (result,) = admission(review(make.group(template={"capacity": {"cpu": "4"}}))).warnings
+    assert "how much memory a machine" in result
     sized = [make.slot(spec={"capacity": {"cpu": "4", "memory": "8Gi"}})]
     assert not GroupValidator(lambda ns, n: sized)(review(make.group())).warnings
-    assert not judge(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
+    assert not admission(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
 
 
-def test_a_node_that_stays_while_its_machine_sleeps_is_a_warning(make):
+def test_keep_node_sleep_mode_gives_warning(make):
     power = {"redfish": {"address": "http://bmc", "secretName": "bmc"}, "sleep": "keepNode"}
     slot = make.slot(spec={"power": power})
-    (said,) = slot_admission(make)(review(slot)).warnings
-    assert "use restart" in said
+    (result,) = slot_admission(make)(review(slot)).warnings
+    assert "use restart" in result
 
 
 @pytest.mark.requirement("RECLAIM-47")
-def test_a_machine_that_is_to_leave_its_cluster_needs_a_startup_that_rejoins_it(make):
+def test_reclaim_pod_spec_warns_that_startup_must_rejoin_cluster(make):
     slot = make.slot(spec={"reclaimPodSpec": {"image": "local"}})
-    (said,) = slot_admission(make)(review(slot)).warnings
-    assert "rejoins a machine that is on" in said
+    (result,) = slot_admission(make)(review(slot)).warnings
+    assert "rejoins a machine that is on" in result
 
 
 @pytest.mark.requirement("RECLAIM-3")
-def test_patterns_of_a_slot_follow_the_rules_of_a_schedules(make):
+def test_slot_kill_patterns_are_validated_like_schedule_patterns(make):
     slot = make.slot(spec={"killIfCommands": ["steam ", "sh"]})
-    said = slot_admission(make)(review(slot))
-    assert not said.allowed
-    assert '"sh" is short' in said.warnings[0]
+    result = slot_admission(make)(review(slot))
+    assert not result.allowed
+    assert '"sh" is short' in result.warnings[0]
     assert slot_admission(make)(review(slot, "UPDATE", slot)).allowed
 
 
-def test_an_account_whose_token_is_not_mounted_is_a_warning(make):
+def test_service_account_without_mounted_token_gives_warning(make):
     pod = {"image": "local", "serviceAccount": "power"}
     slot = make.slot(spec={"shutdownPodSpec": pod})
-    (said,) = slot_admission(make)(review(slot)).warnings
-    assert said.startswith('spec.shutdownPodSpec.serviceAccount: the token of "power" is not mounted')
-    assert "--allowed-service-account=power" in said
+    (result,) = slot_admission(make)(review(slot)).warnings
+    assert result.startswith('spec.shutdownPodSpec.serviceAccount: the token of "power" is not mounted')
+    assert "--allowed-service-account=power" in result
     named = PodPolicy(service_accounts=("pow*",))
     assert not slot_admission(make, policy=named)(review(slot)).warnings
 
 
-def outside_hours(make, closed, **metadata):
+def review_outside_window(make, closed, **metadata):
     admission = ClaimValidator(
         lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)
     )
@@ -283,27 +284,27 @@ def outside_hours(make, closed, **metadata):
 
 
 @pytest.mark.requirement("SCHEDULE-21")
-def test_a_claim_outside_the_hours_of_its_slot_is_told_until_when_and_how_to_mean_it(make):
+def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
     closed = ClosedSchedule('it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET', make.at(3600))
-    decision = outside_hours(make, closed)
+    decision = review_outside_window(make, closed)
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" is not to be had: it is outside the hours of schedule "office": '
         'it opens Thu 5 Mar 09:00 CET. To have it now, annotate the claim with 5spot.finos.org/outside-window="true"'
     }
-    assert outside_hours(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).allowed
-    assert not outside_hours(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "yes"}).allowed
+    assert review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).allowed
+    assert not review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "yes"}).allowed
 
 
 @pytest.mark.requirement("SCHEDULE-11")
-def test_a_kill_switch_is_passed_by_no_annotation(make):
+def test_annotation_does_not_override_kill_switch(make):
     killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
-    decision = outside_hours(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    decision = review_outside_window(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" is not to be had: the kill switch of schedule "office" is on'
     }
 
 
-def test_the_manager_claims_as_the_schedule_says_and_is_not_asked(make):
+def test_operator_claim_skips_schedule_window_check(make):
     closed = ClosedSchedule("outside", None)
     admission = ClaimValidator(
         lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)

@@ -1,0 +1,183 @@
+"""Install, upgrade, rollback and uninstall of the Helm release, on any control plane."""
+
+import contextlib
+import json
+import shutil
+import subprocess
+import sys
+
+import pytest
+import yaml
+from doc_snippets import code_blocks, documented_commands
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.helm import CHART, HelmCluster
+from installed.old_crds import previous_release_crds
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, Pod, Secret
+from homelab_api.core.apps import Deployment
+from homelab_api.revision import SCHEMA_REVISION
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.install.autoscaler import AUTOSCALER
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+
+pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
+
+WAIT = {"wait": "hookOnly", "timeout": 200}
+COLD = "example.com/cold"
+
+
+@pytest.fixture
+def world(tmp_path):
+    with HelmCluster(tmp_path) as found:
+        yield found
+
+
+def object_uids(world):
+    kinds = "crd,namespaces,deployments,services,roles,clusterroles,validatingwebhookconfigurations,slots"
+    return set(world.kubectl("get", kinds, "-A", "-o", "jsonpath={.items[*].metadata.uid}").stdout.split())
+
+
+def container(world):
+    return world.client.get(Deployment, MANAGER, OPERATOR_NAMESPACE).spec.template.spec.containers[0]
+
+
+def unknown_taints(world):
+    conditions = world.client.get(Group, "pool", POOLS_NAMESPACE).status.conditions
+    return "".join(
+        entry.message for entry in conditions if (entry.type, entry.status) == ("StartupTaintUnknown", "True")
+    )
+
+
+def ca_bundle(world):
+    return world.kubectl("get", "validatingwebhookconfiguration", MANAGER, "-o", "jsonpath={..caBundle}").stdout
+
+
+@contextlib.contextmanager
+def autoscaler(world, folder):
+    """Run the simulated autoscaler with the ServiceAccount, config and certificate from the chart."""
+    with world.autoscaler():
+        secret = world.client.get(Secret, "homelab-autoscaler-grpc-client", OPERATOR_NAMESPACE)
+    for key in secret.data:
+        (folder / key).write_bytes(secret.decode_entry(key))
+    text = world.client.get(ConfigMap, AUTOSCALER, OPERATOR_NAMESPACE).data["cloud-config.yaml"]
+    text = text.replace(f"homelab-autoscaler-grpc.{OPERATOR_NAMESPACE}.svc:50051", f"127.0.0.1:{world.grpc_port}")
+    (folder / "cloud").write_text(text.replace("/etc/homelab-autoscaler", str(folder)))
+    kubeconfig = world.kubeconfig_of(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{AUTOSCALER}")
+    flags = [f"--kubeconfig={kubeconfig}", f"--cloud-config={folder / 'cloud'}", "--speed=5"]
+    with subprocess.Popen([sys.executable, "-m", "homelab_simulation.autoscaler", *flags]) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def older_chart(folder):
+    chart = shutil.copytree(CHART, folder / "older")
+    crds = "\n---\n".join(map(json.dumps, previous_release_crds()))
+    (chart / "templates/generated/crd.yaml").write_text("{{ if .Values.crds.enabled }}\n" + crds + "\n{{ end }}")
+    overrides = {"appVersion": "0.0.1", "annotations": {names.ANNOTATION_SCHEMA: str(SCHEMA_REVISION - 1)}}
+    (chart / "Chart.yaml").write_text(
+        json.dumps(yaml.load((chart / "Chart.yaml").read_text(), yaml.CSafeLoader) | overrides)
+    )
+    return chart
+
+
+def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, world, tmp_path):
+    values = yaml.load(code_blocks("chart.md", "yaml")[0], yaml.CSafeLoader) | world.values()
+    values["clusterAutoscaler"]["nodeSelector"] = {"runs": "nowhere"}
+    pool = world.pool()
+    with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OPERATOR_NAMESPACE, qps=200) as releases:
+        release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
+        assert "adoptRunningMachines: true" in release["notes"].splitlines()[0]
+        (label,) = documented_commands("chart.md", "kubectl")
+        assert label in release["notes"]
+        world.shell(f"{label}; kubectl wait crd --all --for=condition=Established --timeout=80s")
+        without_crds = values | {"crds": {"enabled": False}}
+        with pytest.raises(helm.HelmError, match="would delete the CRDs"):
+            releases.upgrade(CHART, MANAGER, without_crds, **WAIT)
+
+        world.create_prerequisites()
+        template = {"capacity": {"cpu": "4", "memory": "8Gi"}, "labels": {"work": "here"}}
+        pool.create_group(template=template, nodeReadinessTaints=[{"key": COLD, "effect": "NoSchedule"}])
+        machine = world.machine(pool, announce_shutdown=True)
+        with world.manager(*(flag for flag in container(world).args[1:] if "-address=" not in flag)):
+            work = {"nodeSelector": {"work": "here"}, "containers": [{"name": "c", "image": "i", "command": ["true"]}]}
+            body = {"metadata": {"name": "work"}, "spec": {**work, "restartPolicy": "Never"}}
+            world.client.create_json(Pod, body, "default")
+            with autoscaler(world, tmp_path):
+                pool.until("a machine is on for it", lambda: "ready" in [claim.phase for claim in pool.claims()])
+            pool.until("the pool names the flag", lambda: f"--startup-taint={COLD}" in unknown_taints(world))
+            pool.until("the webhook has its CA bundle", lambda: ca_bundle(world))
+            bundle = ca_bundle(world)
+            values["clusterAutoscaler"]["startupTaints"] = [COLD]
+            releases.upgrade(CHART, MANAGER, values, **WAIT)
+            assert ca_bundle(world) == bundle
+            pool.until("the taint warning is cleared", lambda: not unknown_taints(world))
+            pool.delete_slot(machine)
+            pool.until("the slot is deleted", lambda: pool.slot_or_none(machine) is None)
+            pool.until(
+                "its pool is free", lambda: not world.client.get(Group, "pool", POOLS_NAMESPACE).metadata.finalizers
+            )
+            assert world.commands(machine) == ["on", "off"]
+        assert "forbidden" not in world.log().lower()
+
+        world.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
+        power, before, older = pool.slot("rack-1").spec.power, object_uids(world), older_chart(tmp_path)
+        with pytest.raises(helm.HelmError, match=r"add --set crds\.enabled=false"):
+            releases.upgrade(older, MANAGER, values, **WAIT)
+        with pytest.raises(helm.HelmError, match=f"nobody would switch the machine of slot {POOLS_NAMESPACE}/rack-"):
+            releases.upgrade(CHART, MANAGER, values | {"pools": {"namespace": "cellar"}}, **WAIT)
+        releases.upgrade(older, MANAGER, without_crds, **WAIT)
+        assert container(world).image.endswith(":0.0.1")
+        world.kubectl("annotate", "-n", POOLS_NAMESPACE, "slot", "rack-1", "written=anew")
+        assert pool.slot("rack-1").spec.power == power is not None
+
+        with pytest.raises(helm.HelmError, match="uninstall-check"):
+            releases.uninstall(MANAGER, **WAIT)
+        log_text = (tmp_path / "homelab-autoscaler.log").read_text()
+        assert f"{POOLS_NAMESPACE}/rack-1" in log_text
+        assert before <= object_uids(world)
+        releases.rollback(MANAGER, version=3, **WAIT)
+        releases.upgrade(CHART, MANAGER, values, **WAIT)
+        assert not container(world).image.endswith(":0.0.1")
+
+        world.kubectl("delete", "-n", POOLS_NAMESPACE, "slots", "--all")
+        releases.uninstall(MANAGER, **WAIT)
+        kinds = "deployments,jobs,services,serviceaccounts,roles,clusterroles,clusterrolebindings"
+        pool.until("all is gone", lambda: "homelab" not in world.kubectl("get", kinds, "-A", "-o", "name").stdout)
+        assert world.client.get(Secret, "bmc", POOLS_NAMESPACE)
+
+        options = (
+            "agent",
+            "allNamespaces",
+            "clusterAPI",
+            "dashboard",
+            "highAvailability",
+            "notify",
+            "page",
+            "wakeOnLan",
+        )
+        values |= {name: {"enabled": True} for name in options}
+        assert releases.install(CHART, MANAGER, values, **WAIT)["status"] == "deployed"
+        assert world.client.get(Group, "pool", POOLS_NAMESPACE)
+
+
+def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_path):
+    """Uses the `helm` binary, because the SDK has no option to take ownership."""
+    world.kubectl("apply", "-k", str(ROOT / "config/default"))
+    world.kubectl("wait", "crd", "--all", "--for=condition=Established", "--timeout=80s")
+    world.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
+    before = object_uids(world)
+    shutil.copytree(CHART.parent, tmp_path / "charts")
+    (tmp_path / "values.yaml").write_text("image: {tag: taken}")
+    world.shell(*code_blocks("from-kustomize.md", "sh"), tmp_path)
+    assert container(world).image.endswith(":taken")
+
+    (tmp_path / "values.yaml").write_text("{extraArgs: [--observe], uninstall: {force: true}}")
+    world.shell(documented_commands("chart.md", "helm upgrade")[0], tmp_path)
+    assert "--observe" in container(world).args
+    assert before <= object_uids(world)
+    world.shell(*documented_commands("chart.md", "helm uninstall"))
+    assert not world.client.list(Deployment, OPERATOR_NAMESPACE).items
+    assert world.pool().slot("rack-1").spec.power

@@ -1,0 +1,42 @@
+"""Claiming a machine outside its schedule window."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+
+
+@pytest.mark.requirement("SCHEDULE-21")
+def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandbox):
+    lab = bare_sandbox
+    lab.declare_pool(machines=1)
+    opens = datetime.now(UTC) + timedelta(days=3)
+    hours = {"windows": [{"days": [f"{opens:%a}".lower()], "from": "09:00", "to": "10:00"}]}
+    office = {
+        "apiVersion": "5spot.finos.org/v1alpha1",
+        "kind": "ScheduledMachine",
+        "metadata": {"name": "office", "namespace": "default"},
+        "spec": {"slotRef": {"name": "rack-1"}, "schedule": hours},
+    }
+    lab.apply(office)
+
+    closed = f'it is outside the hours of schedule "office": it opens {opens:%a} {opens.day} {opens:%b} 09:00 UTC'
+    refused = lab.cli("claim", "rack-1", check=False)
+    assert refused.returncode == 1
+    assert f"the machine is not to be had: {closed}; --force claims it all the same" in refused.stderr
+    explained = " ".join(lab.cli("explain", "rack-1").stdout.split())
+    assert f"hours {closed}" in explained
+    assert "you can homelab-autoscaler claim rack-1 --force" in explained
+
+    assert "created" in lab.cli("claim", "rack-1", "--force").stdout
+    (claim,) = lab.get("nodeclaims")
+    assert claim["metadata"]["annotations"]["5spot.finos.org/outside-window"] == "true"
+    lab.cli("unclaim", "rack-1")
+
+    lab.apply({**office, "spec": {**office["spec"], "killSwitch": True}})
+    killed = lab.cli("claim", "rack-1", "--force", check=False)
+    assert killed.returncode == 1
+    assert 'the machine is not to be had: the kill switch of schedule "office" is on' in killed.stderr

@@ -1,0 +1,377 @@
+"""Deny each kind of API request during each operation that makes it.
+
+The denial must be reported promptly with the API server's message and without misleading conditions. No node is drained
+for a command that cannot be sent, and no attempt is counted. When the denial ends, the operation finishes normally.
+
+The kind of denial, its duration and whether the operator restarts vary between cases. FAULTS_SEED changes the
+combinations.
+"""
+
+from __future__ import annotations
+
+import os
+import zlib
+from dataclasses import dataclass
+from datetime import timedelta
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+import pytest
+from virtual.denials import DENIAL_RESPONSES, RBAC_DENIAL, RequestDenier, RequestPattern
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim, ReclaimPhase
+from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
+from homelab_autoscaler.runtime import MergePatch
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from virtual.cluster import VirtualCluster
+    from virtual.denials import DenialResponse
+
+pytestmark = pytest.mark.faults
+
+SEED = int(os.environ.get("FAULTS_SEED", "0"))
+API_PREFIX = r"/apis/infra\.homecluster\.dev/v2alpha1/namespaces/lab"
+REQUESTS = {
+    "slot metadata": (
+        RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+"),
+        "boot gate shutdown drain adoption return cancelled taken",
+    ),
+    "slot status": (
+        RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+/status"),
+        "boot gate shutdown drain adoption return cancelled taken",
+    ),
+    "claim create": (RequestPattern("POST", rf"{API_PREFIX}/nodeclaims"), "adoption hours"),
+    "claim metadata": (
+        RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+"),
+        "boot gate shutdown drain adoption cancelled",
+    ),
+    "claim status": (
+        RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+/status"),
+        "boot gate shutdown drain adoption cancelled taken",
+    ),
+    "claim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodeclaims/[^/]+"), "collection"),
+    "reclaim create": (RequestPattern("POST", rf"{API_PREFIX}/nodereclaims"), "taken"),
+    "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "taken"),
+    "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken"),
+    "reclaim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodereclaims/[^/]+"), "visit"),
+    "group metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+"), "boot adoption return"),
+    "group status": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+/status"), "boot shutdown adoption return"),
+    "schedule metadata": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+"), "hours"),
+    "schedule status": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+/status"), "hours"),
+    "job create": (RequestPattern("POST", r".*/jobs"), "boot shutdown drain return"),
+    "job rehearsal": (RequestPattern("POST", r".*/jobs", dry_run=True), "shutdown return"),
+    "job create after its rehearsal": (RequestPattern("POST", r".*/jobs", dry_run=False), "boot shutdown drain return"),
+    "job release": (RequestPattern("PATCH", r".*/jobs/[^/]+"), "boot shutdown drain return"),
+    "job delete": (RequestPattern("DELETE", r".*/jobs/[^/]+"), "cancelled"),
+    "node patch": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+"), "boot gate shutdown adoption return taken"),
+    "node status": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+/status"), "woken"),
+    "node delete": (RequestPattern("DELETE", r"/api/v1/nodes/[^/]+"), "shutdown drain"),
+    "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown drain"),
+    "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain taken"),
+    "slot read": (RequestPattern("GET", rf"{API_PREFIX}/nodes/[^/]+"), "boot shutdown drain return"),
+    "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "boot gate adoption"),
+    "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "boot shutdown drain adoption"),
+    "reclaim read": (RequestPattern("GET", rf"{API_PREFIX}/nodereclaims.*"), "boot shutdown drain"),
+    "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "boot shutdown drain return"),
+    "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot shutdown drain"),
+    "jobs read": (RequestPattern("GET", r".*/jobs"), "boot shutdown drain cancelled"),
+    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "boot gate shutdown drain adoption return"),
+    "pods read": (RequestPattern("GET", r"/api/v1/pods"), "shutdown drain"),
+    "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "boot shutdown drain cancelled"),
+    "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown drain"),
+    "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "shutdown drain adoption return"),
+}
+"""Maps each kind of request to its matcher and the operations that make it."""
+EXEMPT_RESOURCES = {
+    "events": "no operation waits for an event",
+    "subjectaccessreviews": "used only by the webhook, which rejects the request on failure",
+    "validatingwebhookconfigurations": "not part of any machine operation",
+}
+"""Resources that the operator may write but no machine operation needs, with the reason."""
+MISLEADING_REASONS = {
+    "NeedsHuman",
+    "PowerFlapping",
+    "PowerUnknown",
+    "StuckTransition",
+    "JobLost",
+    "JobVanished",
+    "ShutdownAttemptLimitReached",
+    "Exhausted",
+    "WrongMachine",
+}
+"""Conditions and event reasons that would be misleading when only a request was denied."""
+
+
+def boot(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    deny()
+    cluster.claim()
+
+
+def readiness_gate(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    cluster.claim()
+    cluster.until("on its way", lambda: cluster.power() != "off", within=120)
+    deny()
+
+
+def cancelled(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Delete the claim while its machine boots."""
+    cluster.script("on", "m", seconds=20)
+    claim = cluster.claim()
+    cluster.until("its Job runs", lambda: any(not job.suspended for job in cluster.jobs()), within=60)
+    cluster.run(1)
+    deny()
+    cluster.delete_claim(claim)
+
+
+def claim_expiry(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Let the TTL of a failed claim expire."""
+    cluster.script("on", "m", sends=0, code=1)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    cluster.run(cluster.settings.claim_ttl - 20)
+    cluster.script("on", "m")
+    deny()
+
+
+def shutdown(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.run(30)
+    deny()
+    cluster.delete_claim(claim)
+
+
+def drain(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Start the denial during a drain that a PodDisruptionBudget blocks until the timeout."""
+    cluster.group(drain={"timeout": "60s"})
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable, within=60)
+    deny()
+
+
+def adoption(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    deny()
+    cluster.group(adoptRunningMachines=True)
+    cluster.machine("n", on=True)
+
+
+def return_grace(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Power the machine on manually during the grace period after a return, and leave it on."""
+    cluster.delete_claim(cluster.ready())
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    until = format_time(cluster.clock.now() + timedelta(seconds=40))
+    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RETURN_UNTIL: until}}})
+    cluster.client.patch(Node, "m", "lab", patch)
+    deny()
+    cluster.call_in_loop(cluster.at("m").press_button)
+
+
+def agent_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Request a reclaim of a ready machine."""
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["game"]}}))
+    cluster.ready()
+    cluster.pod("app")
+    cluster.run(30)
+    deny()
+    annotations = {
+        names.ANNOTATION_RECLAIM_REQUESTED: "true",
+        names.ANNOTATION_RECLAIM_REQUESTED_AT: "2026-03-04T09:10:00Z",
+    }
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"annotations": annotations}}))
+
+
+def resume(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Leave a stale Suspended condition on the Node of a running machine."""
+    cluster.ready()
+    deny()
+    cluster.set_node_condition("Suspended", "True")
+
+
+def power_button_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Let the owner power the machine on with its button and later off again."""
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["game"]}}))
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m"), within=120)
+    cluster.run(60)
+    deny()
+    cluster.call_in_loop(cluster.at("m").cut_power)
+
+
+def schedule_window(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Create a schedule whose window is open."""
+    deny()
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "23:00"}]})
+
+
+OPERATIONS = {
+    "boot": boot,
+    "gate": readiness_gate,
+    "shutdown": shutdown,
+    "drain": drain,
+    "adoption": adoption,
+    "return": return_grace,
+    "cancelled": cancelled,
+    "collection": claim_expiry,
+    "hours": schedule_window,
+    "taken": agent_reclaim,
+    "visit": power_button_reclaim,
+    "woken": resume,
+}
+ENDS_IN_SERVICE = {"boot", "gate", "adoption", "hours", "woken"}
+"""Operations that end with the machine in service."""
+
+
+def true_conditions(cluster: VirtualCluster, machine: str) -> list:
+    """Return the true conditions of the slot, the pool and all unfinished claims."""
+    claims = [claim for claim in cluster.claims() if claim.active or claim.committed]
+    objects = [cluster.slot(machine), *claims, cluster.get(Group, "pool")]
+    return [entry for obj in objects if obj is not None for entry in obj.status.conditions if entry.status == "True"]
+
+
+def is_reported(cluster: VirtualCluster, machine: str, message: str) -> bool:
+    texts = [entry.message for entry in true_conditions(cluster, machine) if entry.type in {"Refused", "DrainBlocked"}]
+    return any(message in text for text in [*texts, *(entry.message for entry in cluster.reported)])
+
+
+def misleading_reasons(cluster: VirtualCluster, machine: str) -> set[str]:
+    return MISLEADING_REASONS & ({entry.type for entry in true_conditions(cluster, machine)} | set(cluster.reasons()))
+
+
+def miscounted_attempts(cluster: VirtualCluster, machine: str) -> list[str]:
+    """Return the operations that have more attempts counted than commands sent, ignoring adoptions."""
+    last, commands = cluster.slot(machine).status.last_claim, job_commands(cluster, machine)
+    failed = last is not None and last.streak_at is not None and last.call is not Call.ADOPT
+    boots = last.attempt if failed else 0
+    shutdowns = max((claim.status.shutdown_attempts for claim in cluster.claims()), default=0)
+    return ["boot"] * (boots > commands.count("on")) + ["shutdown"] * (shutdowns > commands.count("off"))
+
+
+@dataclass(frozen=True)
+class DenialCase:
+    """One kind of request denied during one operation."""
+
+    request: str
+    operation: str
+    way: DenialResponse
+    duration: int
+    restarted: bool
+
+    def __str__(self) -> str:
+        return f"{self.request} in {self.operation}"
+
+
+def cases() -> list[DenialCase]:
+    found = []
+    for request, (asked, operations) in REQUESTS.items():
+        for operation in operations.split():
+            variant = zlib.crc32(f"{request} {operation} {SEED}".encode())
+            way = (
+                RBAC_DENIAL
+                if asked.method == "GET"
+                else list(DENIAL_RESPONSES.values())[variant % len(DENIAL_RESPONSES)]
+            )
+            found.append(DenialCase(request, operation, way, 1800 if variant % 3 == 0 else 120, variant % 5 == 1))
+    return found
+
+
+def allowed_writes(permission):
+    """Return (method, path) for each write that an RBAC permission allows."""
+    resource, _, subresource = permission.resource.partition("/")
+    version = "v2alpha1" if permission.group == names.GROUP else "v1"
+    group = f"/apis/{permission.group}/{version}" if permission.group else f"/api/{version}"
+    collection = (
+        f"{group}/{resource}" if resource == "nodes" and not permission.group else f"{group}/namespaces/lab/{resource}"
+    )
+    object_path = "/".join([collection, "x", *filter(None, [subresource])])
+    methods = {
+        "create": ("POST", object_path if subresource else collection),
+        "patch": ("PATCH", object_path),
+        "delete": ("DELETE", object_path),
+    }
+    return [methods[verb] for verb in permission.verbs if verb in methods]
+
+
+@pytest.mark.requirement("CHANGE-14")
+def test_matrix_covers_every_write_allowed_by_rbac():
+    permissions = [
+        permission
+        for permission in MANAGER_PERMISSIONS
+        if permission.scope in {PermissionScope.POOLS, PermissionScope.CLUSTER}
+    ]
+    asked = [entry for entry, _ in REQUESTS.values()]
+    missing = [
+        (method, path)
+        for permission in permissions
+        if permission.resource not in EXEMPT_RESOURCES
+        for method, path in allowed_writes(permission)
+        if not any(entry.matches(method, path) for entry in asked)
+    ]
+    assert missing == []
+
+
+def verify_reclaim_and_return(cluster):
+    """Assert that the reclaimed machine is empty and on, then return it to the pool."""
+    assert cluster.get(NodeReclaim, "m").status.phase is ReclaimPhase.HELD
+    assert not [pod for pod in cluster.pods() if pod.name == "app"]
+    assert (cluster.power(), job_commands(cluster)) == ("up", ["on"])
+    cluster.client.delete(NodeReclaim, "m", "lab")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-166")
+@pytest.mark.parametrize("case", cases(), ids=str)
+@pytest.mark.matrix
+def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
+    denier, machine = RequestDenier(), "n" if case.operation == "adoption" else "m"
+    cluster.intercept_requests(denier.respond)
+    cluster.machine("m")
+    cluster.run(5)
+    OPERATIONS[case.operation](cluster, lambda: denier.deny(REQUESTS[case.request][0], case.way))
+    first = 0.0
+    for part in range(20):
+        for _ in range(5):
+            cluster.run(case.duration / 100)
+            first = first or (cluster.seconds if denier.hits else 0.0)
+            late = first and cluster.seconds > first + 20
+            assert not late or is_reported(cluster, machine, case.way.message), denier.hits[:5]
+        if case.restarted and part == 10:
+            cluster.restart()
+    assert denier.hits
+    urgent = 60 if case.operation == "taken" else 0  # A reclaim retries without backoff for its first 30 seconds.
+    assert len(denier.hits) <= 20 + urgent + case.duration / 3, denier.hits[-20:]
+    assert not misleading_reasons(cluster, machine)
+    assert case.operation == "collection" or not miscounted_attempts(cluster, machine)
+    if case.operation == "shutdown" and case.request in {"job create", "job rehearsal", "slot metadata"}:
+        assert [pod for pod in cluster.pods() if pod.name == "app"], "drained although the shutdown cannot run"
+        assert not cluster.node().spec.unschedulable
+    denier.rules.clear()
+    cluster.run(330)
+    if case.operation == "taken":
+        verify_reclaim_and_return(cluster)
+    live = [claim for claim in cluster.claims() if claim.wants_machine and claim.slot_name == machine]
+    assert len(live) == 1 or case.operation not in ENDS_IN_SERVICE or case.duration > 700, (
+        "the claim must still be active"
+    )
+    for claim in live:
+        cluster.until("ready", lambda claim=claim: cluster.phase(claim) == "ready", within=900)
+        cluster.delete_claim(claim)
+    cluster.until("at rest", lambda: is_off_and_idle(cluster, machine, by_us=False), within=2400)
+    commands = job_commands(cluster, machine)[2 if case.operation == "return" else 0 :]
+    assert all(one != other for one, other in pairwise(commands)), commands
+    assert names.ANNOTATION_POWER_DEBT not in cluster.slot(machine).metadata.annotations
+    assert case.operation != "boot" or case.restarted or commands[:1] != ["off"], "never switched on"
+    # A shutdown Job is garbage collected after ten minutes. Its result is lost if it could not be recorded by then.
+    tolerated = {"JobVanished"} if case.request == "slot metadata" and case.duration > 600 else set()
+    assert not misleading_reasons(cluster, machine) - tolerated
+    cluster.run(330)
+    assert not [entry for entry in true_conditions(cluster, machine) if entry.type == "Refused"]
+    assert cluster.ready(machine), "the machine can be claimed again"

@@ -1,0 +1,240 @@
+"""The API server accepts a Job but denies its pods.
+
+The operator learns this from the Job controller's event, after it has unsuspended the Job.
+"""
+
+import pytest
+from virtual.denials import DenialResponse, RequestDenier, RequestPattern
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+
+QUOTA = "exceeded quota: q, requested: pods=1, used: pods=4, limited: pods=4"
+POLICY = "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: pods of this namespace need a label"
+DENIAL_MESSAGES = {"quota": QUOTA, "policy": POLICY}
+
+
+@pytest.fixture(params=DENIAL_MESSAGES)
+def denial_message(request):
+    return DENIAL_MESSAGES[request.param]
+
+
+def deny_pods(cluster, message):
+    """Deny all pod creations with this message."""
+    fault = Fault(kind="error", code=403, verb="create", resource="/pods", subresource="", message=message)
+    cluster.plane.server.faults.add(fault)
+
+
+def allow_pods(cluster):
+    cluster.plane.server.faults.clear()
+
+
+def reported_denial(obj):
+    return next((c.message for c in obj.status.conditions if c.type == "Refused" and c.status == "True"), "")
+
+
+def true_condition_types(cluster):
+    return {c.type for c in cluster.slot().status.conditions if c.status == "True"}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-76", "FIELD-162")
+def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster, denial_message):
+    cluster.machine()
+    deny_pods(cluster, denial_message)
+    claim = cluster.claim()
+    cluster.run(15)
+    assert reported_denial(cluster.slot()) == "", "too early to report a denial"
+    cluster.run(20)
+    assert denial_message in reported_denial(cluster.slot())
+    assert denial_message in reported_denial(cluster.refetch(claim))
+    assert cluster.jobs() == []
+    assert cluster.refetch(claim).status.power_requested_at is None
+    record = PendingShutdown.read(cluster.slot())
+    assert record is not None
+    assert not record.is_pending
+    assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
+    cluster.run(400)
+    jobs = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    assert len(jobs) == 2, "tried again at the idle resync, and not before"
+    denial_events = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
+    assert len(denial_events) == 1, "one event in total, not one per retry"
+    allow_pods(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=450)
+    assert reported_denial(cluster.slot()) == ""
+    assert reported_denial(cluster.refetch(claim)) == ""
+    assert cluster.refetch(claim).status.attempt == 1
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdown(cluster, denial_message):
+    cluster.machine()
+    deny_pods(cluster, denial_message)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
+    ended = cluster.refetch(claim)
+    assert ended.status.reason == "DeadlineExceeded"
+    assert denial_message in ended.status.message
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
+    cluster.run(400)
+    assert cluster.slot().status.last_claim.streak_at is None
+    assert cluster.jobs() == []
+    assert reported_denial(cluster.slot()) == "", "nobody needs a pod any more"
+    assert job_commands(cluster) == []
+    allow_pods(cluster)
+    assert cluster.ready()
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.parametrize("after", [10, 40, 200])
+def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_message, after):
+    cluster.machine()
+    deny_pods(cluster, denial_message)
+    claim = cluster.claim()
+    cluster.run(after)
+    committed = cluster.refetch(claim).condition("MachineCommitted")
+    assert (committed.status, committed.reason) == (
+        ("True", "PowerRequested") if after == 10 else ("False", "PowerNotRequested")
+    )
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
+    allow_pods(cluster)
+    cluster.run(600)
+    assert cluster.jobs() == []
+    assert job_commands(cluster) == []
+    assert reported_denial(cluster.slot()) == ""
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-76", "FIELD-162")
+@pytest.mark.parametrize("asked", ["claim deleted", "no claim"])
+@pytest.mark.matrix
+def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, denial_message, asked):
+    cluster.machine()
+    claim = cluster.ready()
+    if asked == "no claim":
+        cluster.kill()
+        patch = MergePatch({"metadata": {"finalizers": None}})
+        cluster.client.patch(type(claim), claim.name, "lab", patch)
+        cluster.client.patch(
+            Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_POWER_DEBT: None}}})
+        )
+        cluster.client.delete(type(claim), claim.name, "lab")
+        cluster.start()
+    else:
+        cluster.delete_claim(claim)
+    cluster.pod("app")
+    deny_pods(cluster, denial_message)
+    cluster.until("reported", lambda: denial_message in reported_denial(cluster.slot()), within=120)
+    cluster.run(2)
+    assert cluster.node().spec.unschedulable is not True
+    assert not cluster.node().spec.taints
+    assert [job for job in cluster.jobs() if "shutdown" in job.name] == []
+    record = ShutdownRecord.read(cluster.slot())
+    assert (record.start_times, record.attempts, record.in_progress) == ((), 0, False)
+    if cluster.refetch(claim) is not None:
+        assert cluster.refetch(claim).status.shutdown_attempts == 0
+        assert denial_message in reported_denial(cluster.refetch(claim))
+    cluster.run(3600)
+    assert not {"PowerFlapping", "NeedsHuman", "PowerUnknown"} & true_condition_types(cluster)
+    job_creations = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    assert len(job_creations) <= 2 + 1 + 3600 / cluster.settings.idle_resync
+    denial_events = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
+    assert len(denial_events) == 1
+    allow_pods(cluster)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert reported_denial(cluster.slot()) == ""
+    assert job_commands(cluster) == ["on", "off"]
+
+
+def test_shutdown_with_denied_pod_is_dropped_when_machine_is_claimed_again(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    deny_pods(cluster, QUOTA)
+    cluster.until("reported", lambda: QUOTA in reported_denial(cluster.slot()), within=120)
+    again = cluster.create_manual_claim("again")
+    cluster.until("ready", lambda: cluster.phase(again) == "ready", within=900)
+    cluster.run(400)
+    assert reported_denial(cluster.slot()) == ""
+    assert job_commands(cluster) == ["on"]
+
+
+def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
+    cluster.machine()
+    deny_pods(cluster, QUOTA)
+    claim = cluster.claim()
+    cluster.run(5)
+    allow_pods(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
+    assert reported_denial(cluster.slot()) == ""
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.parametrize("operation", ["boot", "shutdown"])
+def test_operator_restarts_while_pods_are_denied_do_not_change_result(cluster, operation):
+    cluster.machine()
+    claim = cluster.ready() if operation == "shutdown" else None
+    deny_pods(cluster, QUOTA)
+    claim = claim or cluster.claim()
+    if operation == "shutdown":
+        cluster.delete_claim(claim)
+    cluster.run(10)
+    for _ in range(4):
+        cluster.restart()
+        cluster.run(40)
+    assert QUOTA in reported_denial(cluster.slot())
+    allow_pods(cluster)
+    if operation == "boot":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=450)
+        assert job_commands(cluster) == ["on"]
+    else:
+        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+        assert job_commands(cluster) == ["on", "off"]
+
+
+def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch):
+    """Without an event, the Job controller may just be down and the pod may still be created."""
+    cluster.machine()
+    fault = Fault(kind="error", code=403, verb="*", resource="/pods", user="*job-controller*", message="no")
+    cluster.plane.server.faults.add(fault)
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/events", message="no"))
+    claim = cluster.claim()
+    cluster.run(120)
+    assert [job for job in cluster.jobs() if isinstance(job, Job)]
+    assert cluster.condition(cluster.slot(), SlotCondition.REFUSED) is None
+    cluster.until("ended", lambda: cluster.phase(claim) == "failed", within=600)
+    assert cluster.reason(claim) == "StartupJobTimeout"
+
+
+def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
+    cluster.machine()
+    deny_pods(cluster, QUOTA)
+    claim = cluster.claim()
+    assert cluster.until("reported", lambda: QUOTA in reported_denial(cluster.slot()), within=30) == 20
+    assert "Error creating" not in reported_denial(cluster.slot())
+    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at) == ([], None)
+
+
+@pytest.mark.parametrize(
+    ("message", "commands"),
+    [('admission webhook "w" does not support dry run', ["off"]), ('admission webhook "w" denied the request', [])],
+)
+def test_rejected_dry_run_blocks_a_shutdown_unless_dry_runs_are_unsupported(cluster, message, commands):
+    cluster.intercept_requests(
+        RequestDenier(
+            [(RequestPattern("POST", ".*/jobs", dry_run=True), DenialResponse(400, "BadRequest", message))]
+        ).respond
+    )
+    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0)))
+    cluster.run(10)
+    assert job_commands(cluster) == ["on", *commands]

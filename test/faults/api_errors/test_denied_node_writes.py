@@ -1,0 +1,126 @@
+"""A policy denies writes to Kubernetes Nodes. The denial is reported and blocks no operation forever."""
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+DENIAL_MESSAGE = "ValidatingAdmissionPolicy 'frozen' denied request"
+
+
+def deny_node_writes(cluster, *verbs, code=403):
+    """Deny the operator these verbs on Nodes (default: patch)."""
+    for verb in verbs or ("patch",):
+        fault = Fault(
+            kind="error", code=code, verb=verb, resource="/nodes", user="*homelab:manager", message=DENIAL_MESSAGE
+        )
+        cluster.plane.server.faults.add(fault)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-153")
+@pytest.mark.parametrize("code", [403, 422, 500])
+def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster, code):
+    cluster.machine()
+    deny_node_writes(cluster, code=code)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
+    failed = cluster.refetch(claim)
+    assert failed.status.reason == "ReadinessGateTimeout"
+    assert DENIAL_MESSAGE in failed.status.message
+    cluster.until("off", lambda: cluster.power() == "off", within=900)
+    assert cluster.commands() == ["on", "off"]
+    cluster.until("finalizer removed", lambda: not any(entry.committed for entry in cluster.claims()))
+
+
+def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
+    """The denial starts after the operator has identified and labeled the node."""
+    taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+    cluster.machine(startup_taints=(taint,), startup_taints_clear=None)
+    claim = cluster.claim()
+    cluster.until("it is recognised", lambda: cluster.node() and names.LABEL_NODE in cluster.node().metadata.labels)
+    deny_node_writes(cluster)
+    cluster.client.patch(
+        CoreNode,
+        "node-m",
+        None,
+        MergePatch(
+            {
+                "spec": {"taints": [], "unschedulable": True},
+                "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
+            }
+        ),
+    )
+    cluster.run(60)
+    assert cluster.phase(claim) == "booting"
+    cluster.plane.server.faults.clear()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
+
+
+@pytest.mark.requirement("FIELD-154")
+@pytest.mark.parametrize("force", [True, False])
+def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster, force):
+    cluster.group(drain={"timeout": "1m", "force": force})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    deny_node_writes(cluster, "patch", "delete")
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: cluster.power() == "off", within=120)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
+    assert cluster.commands() == ["on", "off"]
+    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeDeleteRefused")
+    assert cluster.node() is not None
+
+
+@pytest.mark.requirement("FIELD-154")
+def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(120)
+    deny_node_writes(cluster, "delete")
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=1200)
+    again = cluster.claim()
+    cluster.until("ready", lambda: cluster.phase(again) == "ready", within=600)
+    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeDeleteRefused")
+
+
+def test_cancelled_shutdown_reports_denied_uncordon(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    deny_node_writes(cluster)
+    again = cluster.create_manual_claim("again")
+    cluster.run(30)
+    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonRefused")
+    assert not [key for key in cluster.slot().metadata.annotations if key == names.ANNOTATION_LOCK] or (
+        cluster.slot().metadata.annotations[names.ANNOTATION_LOCK] == "scale-up"
+    )
+    cluster.plane.server.faults.clear()
+    cluster.until("ready", lambda: cluster.phase(again) == "ready", within=400)
+    assert not cluster.node().spec.unschedulable
+    assert cluster.commands() == ["on"]
+
+
+def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    deny_node_writes(cluster)
+    body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.client.delete(Node, "m", "lab")
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=600)
+    assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonRefused")

@@ -1,0 +1,105 @@
+"""The Cluster Autoscaler provider when the API server returns stale claims and reclaims."""
+
+import pytest
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.provider.scale import Scaler
+from homelab_autoscaler.provider.state.index import PoolIndex
+from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
+from homelab_autoscaler.runtime import Client, SystemClock, load_config
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(120)]
+
+
+class ProxiedProvider:
+    """Builds a freshly started provider that reaches the API server through a proxy."""
+
+    def __init__(self, scene):
+        self.proxy = scene.proxy()
+        self.client = Client(load_config(self.proxy.kubeconfig), SystemClock())
+        self._scene = scene
+        self._kinds = (Group, Node, NodeClaim, NodeReclaim, CoreNode, Job)
+
+    def snapshot(self):
+        """Capture the current claims and reclaims, to serve them later as stale responses."""
+        namespace = self._scene.pool.namespace
+        return self.proxy.snapshot({NodeClaim: namespace, NodeReclaim: namespace})
+
+    def scaler(self):
+        namespace = self._scene.pool.namespace
+        index = PoolIndex()
+        for kind in self._kinds:
+            for found in self.client.list(kind, None if kind is CoreNode else namespace).items:
+                index.put(found)
+        pool = PoolState(index, SystemClock(), self._scene.pool.settings, namespace)
+        return Scaler(self.client, pool, SystemClock(), self._scene.pool.settings)
+
+
+@pytest.fixture
+def provider(machine_harness):
+    created = ProxiedProvider(machine_harness)
+    yield created
+    created.client.close()
+
+
+@pytest.mark.requirement("FAULT-17")
+def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
+    stale = provider.snapshot()
+    claim = machine_harness.pool.claim(machine_harness.machine)
+    with stale.observe():
+        scaler = provider.scaler()
+        with pytest.raises(CallError, match="0 of 1 slots are free"):
+            scaler.increase("pool", 1)
+    assert stale.served
+    assert [entry.uid for entry in machine_harness.pool.claims()] == [claim.uid]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-146", "FAULT-110")
+def test_stale_read_that_misses_manual_claim_causes_one_power_on(machine_harness, provider):
+    stale = provider.snapshot()
+    machine_harness.pool.create_manual_claim(machine_harness.machine, "by-hand")
+    with stale.observe():
+        created = provider.scaler().increase("pool", 1)
+    assert len([claim for claim in machine_harness.pool.claims() if claim.active]) == 2, (
+        "its check after the create saw nothing"
+    )
+    machine_harness.manager()
+    machine_harness.pool.until("one claim is ready", lambda: _phases(machine_harness) == ["failed", "ready"])
+    assert machine_harness.commands == ["on"]
+    assert len(created) == 1
+
+
+def _phases(scene):
+    return sorted(claim.phase for claim in scene.pool.claims())
+
+
+@pytest.mark.requirement("FAULT-17")
+def test_claim_fails_without_job_when_stale_read_misses_reclaim(machine_harness, provider):
+    stale = provider.snapshot()
+    machine_harness.reclaim()
+    with stale.observe():
+        claim = provider.scaler().increase("pool", 1)[0]
+    machine_harness.manager()
+    machine_harness.until_phase(claim, "failed")
+    assert machine_harness.commands == []
+    assert machine_harness.pool.jobs() == []
+
+
+@pytest.mark.requirement("FAULT-17")
+def test_scale_down_with_stale_read_keeps_replacement_claim(machine_harness, provider):
+    old = machine_harness.pool.claim(machine_harness.machine)
+    stale = provider.snapshot()
+    machine_harness.pool.delete_claim(old)
+    new = machine_harness.pool.claim(machine_harness.machine)
+    assert new.name == old.name
+    version = (new.uid, False, machine_harness.pool.claims()[0].metadata.resource_version)
+    identity = claim_provider_id(old)
+    with stale.observe(), pytest.raises(CallError, match="try again"):
+        provider.scaler().delete("pool", [NodeRef(identity, identity, {})])
+    assert provider.scaler().delete("pool", [NodeRef(identity, identity, {})]) == []
+    found = machine_harness.pool.claims()
+    assert [(claim.uid, claim.deleting, claim.metadata.resource_version) for claim in found] == [version]

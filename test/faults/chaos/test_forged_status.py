@@ -1,0 +1,147 @@
+"""Forged status fields, malformed annotations and hostile text from a node.
+
+Writing a status needs its own RBAC permission (see docs/install.md). Power decisions rely on which claims, nodes and
+Jobs exist. A forged status can therefore make a boot fail, but cannot keep a machine powered on.
+"""
+
+import pytest
+from virtual.queries import is_off_and_idle
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+PHASES = ("booting", "ready")
+FORGED_CLAIM_STATUSES = [
+    {"phase": phase, "reason": reason}
+    for phase, reason in (
+        ("pending", None),
+        ("booting", "StartupJobCreated"),
+        ("ready", "MachineReady"),
+        ("completed", "NodeDeleted"),
+        ("failed", "MachineGone"),
+        ("failed", "EmergencyReclaim"),
+    )
+] + [
+    {"attempt": 99},
+    {"startedAt": "2031-01-01T00:00:00Z", "powerRequestedAt": "2031-01-01T00:00:00Z"},
+    {"finishedAt": "2031-01-01T00:00:00Z"},
+    {"nodeName": "node-elsewhere"},
+    {"shutdownAttempts": 99, "lastShutdownAttemptAt": "2031-01-01T00:00:00Z", "shutdownJobName": "m-shutdown-9"},
+    {"inheritedDebt": True},
+    {"conditions": [{"type": "MachineObservedOff", "status": "True", "reason": "ConfirmedOff"}]},
+]
+
+
+def claim_in_phase(cluster, phase):
+    cluster.machine(boot_seconds=45)
+    claim = cluster.create_manual_claim("c")
+    cluster.until("booting", lambda: cluster.power() == "booting")
+    if phase == "ready":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    return claim
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-126")
+@pytest.mark.parametrize(
+    "forged", FORGED_CLAIM_STATUSES, ids=lambda forged: " ".join(str(v) for v in forged.values())[:40]
+)
+@pytest.mark.parametrize("phase", PHASES)
+@pytest.mark.matrix
+def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(cluster, phase, forged):
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
+    cluster.run(120)
+    assert cluster.commands().count("on") == 1
+    found = cluster.refetch(claim)
+    if found is not None and not found.deleting:
+        cluster.client.delete(NodeClaim, "c", "lab")
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=3 * 3600, step=30)
+    next_claim = cluster.create_manual_claim("again")
+    cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-127")
+@pytest.mark.parametrize(
+    "forged",
+    [
+        {"phase": "off", "powerState": "off"},
+        {"phase": "ready", "powerState": "on"},
+        {"phase": "reclaimed"},
+        {"lastClaim": None},
+        {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownUnproven"}]},
+        {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7},
+        {"energy": {"open": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
+        {
+            "energy": {
+                "open": {"from": "9999-12-31T23:59:59Z", "source": None},
+                "days": [{"date": "not a date", "onSeconds": 1, "joules": 1, "measured": True}],
+            }
+        },
+    ],
+    ids=" ".join,
+)
+@pytest.mark.parametrize("phase", PHASES)
+@pytest.mark.matrix
+def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forged):
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.requirement("FAULT-130")
+def test_hostile_node_condition_is_truncated_and_sanitized(cluster):
+    cluster.machine(boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None)
+    claim = cluster.claim()
+    cluster.until("it registers", lambda: cluster.node() is not None)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("heartbeat missing", lambda: cluster.node().condition("Ready").status == "Unknown")
+    hostile = {"type": "Ready", "status": "Unknown", "reason": "\x1b[2J\n" + "A" * 100_000}
+    cluster.client.patch(
+        CoreNode, "node-m", None, MergePatch({"status": {"conditions": [hostile]}}), subresource="status"
+    )
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=cluster.settings.gate_timeout + 30)
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    found = cluster.refetch(claim).status
+    for text in (found.message, *(entry.message for entry in found.conditions)):
+        assert text.isprintable()
+        assert len(text) < 2000
+
+
+SLOT_ANNOTATION_KEYS = (
+    names.ANNOTATION_LOCK_TIMESTAMP,
+    names.ANNOTATION_LOCK_TIMEOUT,
+    names.ANNOTATION_LOCK_OWNER,
+    names.ANNOTATION_SHUTDOWN_SEQ,
+    names.ANNOTATION_SHUTDOWN_LEDGER,
+    names.ANNOTATION_RETURN_UNTIL,
+)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-101")
+@pytest.mark.parametrize("text", ["9" * 5000, "inf", "²", "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
+def test_malformed_slot_annotations_do_not_block_power_cycle(cluster, text):
+    """Unit tests cover how each annotation is parsed. This test covers the whole power cycle."""
+    cluster.machine(boot_seconds=20)
+    cluster.run(1)
+    malformed = {names.ANNOTATION_LOCK: "scale-up", **dict.fromkeys(SLOT_ANNOTATION_KEYS, text)}
+    annotate(cluster, malformed)
+    claim = cluster.ready()
+    annotate(cluster, malformed)
+    cluster.delete_claim(claim)
+    # An unparsable return-until annotation counts as one full grace period.
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
+    assert cluster.commands() == ["on", "off"]
+
+
+def annotate(cluster, annotations):
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))

@@ -1,0 +1,304 @@
+"""Users press power buttons, pull plugs and reboot machines in each phase of a slot."""
+
+import random
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api.core import CoreNode, Lease
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+def press_power_button(cluster, machine="m"):
+    cluster.call_in_loop(lambda: cluster.at(machine).press_button() and None)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
+def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    press_power_button(cluster)
+    cluster.until("on", lambda: cluster.power() == "up")
+    cluster.until("off again", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-33", "FAULT-48")
+def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster):
+    cluster.machine()
+    cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+    lock = {
+        "operation-lock": "scale-up",
+        "lock-owner": "somebody/7",
+        "lock-timestamp": cluster.clock.now().isoformat(),
+        "lock-timeout": "240",
+    }
+    annotations = {f"homelab-autoscaler.dev/{key}": value for key, value in lock.items()}
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))
+    claim = cluster.claim()
+    cluster.run(10)
+    press_power_button(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert job_commands(cluster) == []
+    assert cluster.reason(claim) == "MachineAdopted"
+
+
+@pytest.mark.requirement("STATE-34", "FAULT-48")
+def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
+    cluster.machine()
+    claim = cluster.claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.1)
+    press_power_button(cluster)
+    press_power_button(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-84", "FAULT-49")
+def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
+    cluster.machine(boot_seconds=60)
+    claim = cluster.claim()
+    cluster.until("on", lambda: cluster.power() == "booting")
+    cluster.run(20)
+    cluster.call_in_loop(lambda: cluster.at("m").cut_power())
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"], "the power state is unknown, so a power-off is sent"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
+def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    jobs = len(cluster.jobs())
+    press_power_button(cluster)
+    elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    assert cluster.reason(claim) == "MachineGone"
+    assert elapsed > cluster.settings.boot_window()
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    assert job_commands(cluster) == ["on"]
+    assert len(cluster.jobs()) <= jobs
+    before = cluster.node()
+    cluster.ready()
+    assert cluster.node().uid != before.uid
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-49")
+def test_manual_power_off_during_drain_completes_shutdown(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("stays")
+    cluster.create_pdb("never", {"app": "stays"})
+    cluster.delete_claim(claim)
+    cluster.until("draining", lambda: cluster.slot().status.phase == "draining")
+    press_power_button(cluster)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    assert job_commands(cluster) in (["on"], ["on", "off"])
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
+def test_manual_cordon_of_ready_node_only_changes_slot_status(cluster):
+    """The cordon lasts ten minutes, which is longer than the readiness gate timeout."""
+    cluster.machine()
+    claim = cluster.ready()
+    jobs = [job.uid for job in cluster.jobs()]
+    cordon(cluster, unschedulable=True)
+    cluster.run(600)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "booting"
+    assert cluster.node().spec.unschedulable
+    cordon(cluster, unschedulable=None)
+    cluster.until("usable", lambda: cluster.slot().status.phase == "ready")
+    assert [job.uid for job in cluster.jobs() if job.uid not in jobs] == []
+    assert job_commands(cluster) == ["on"]
+
+
+def cordon(cluster, *, unschedulable):
+    patch = MergePatch({"spec": {"unschedulable": unschedulable}})
+    cluster.client.patch(CoreNode, "node-m", None, patch)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
+@pytest.mark.parametrize("minutes", [2, 4])
+def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster, minutes):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", boot_seconds=minutes * 60)
+    jobs = [job.uid for job in cluster.jobs()]
+    cluster.call_in_loop(lambda: cluster.at("m").reboot())
+    cluster.run(minutes * 60 + 120)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "ready"
+    assert {job.uid for job in cluster.jobs()} <= set(jobs)
+    assert job_commands(cluster) == ["on"]
+    off = next(
+        (entry for entry in cluster.refetch(claim).status.conditions if entry.type == "MachineObservedOff"), None
+    )
+    assert off is None or off.status == "False"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-53")
+def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", boot_seconds=15 * 60)
+    cluster.call_in_loop(lambda: cluster.at("m").reboot())
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    assert cluster.reason(claim) == "MachineGone"
+    cluster.until("it is back", lambda: cluster.power() == "up")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+    assert cluster.reasons(claim.name).count("ClaimFailed") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-54")
+@pytest.mark.parametrize("seed", range(3))
+def test_machines_match_their_claims_after_power_outage_in_any_restart_order(cluster, seed):
+    """Machines restart in random order, including an unclaimed one. The operator restarts in between."""
+    rng = random.Random(seed)
+    wanted = [f"m{number}" for number in range(4)]
+    for name in [*wanted, "spare", "booting"]:
+        cluster.machine(name)
+    claims = {name: cluster.claim(name) for name in wanted}
+    cluster.until("all ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
+    used = cluster.ready("spare")
+    cluster.delete_claim(used)
+    cluster.until("the spare is off", lambda: cluster.power("spare") == "off")
+    late = cluster.claim("booting")
+    cluster.until("it boots", lambda: cluster.power("booting") == "booting")
+    for machine in [*wanted, "spare", "booting"]:
+        cluster.call_in_loop(lambda machine=machine: cluster.at(machine).cut_power())
+    cluster.kill()
+    restart_order = [*wanted, "spare", "booting"]
+    rng.shuffle(restart_order)
+    operator_position = rng.randrange(len(restart_order))
+    for number, machine in enumerate(restart_order):
+        if number == operator_position:
+            cluster.start()
+        cluster.run(rng.randrange(60))
+        if cluster.power(machine) == "off":
+            press_power_button(cluster, machine)
+    cluster.until("all ready again", lambda: all(is_up_and_ready(cluster, name) for name in wanted))
+    cluster.until("the spare is off", lambda: is_off_and_idle(cluster, "spare"))
+    for machine in wanted:
+        assert job_commands(cluster, machine) == ["on"]
+        assert cluster.phase(claims[machine]) == "ready"
+    cluster.until("the boot ended", lambda: cluster.phase(late) in {"ready", "failed", "gone"})
+    if cluster.phase(late) == "ready":
+        assert job_commands(cluster, "booting") == ["on"]
+    else:
+        cluster.until("powered off", lambda: is_off_and_idle(cluster, "booting"))
+        assert job_commands(cluster, "booting") in (["on", "off"], ["on", "off", "off"])
+    assert job_commands(cluster, "spare") == ["on", "off", "off"]
+
+
+def is_up_and_ready(cluster, machine):
+    return cluster.power(machine) == "up" and cluster.slot(machine).status.phase == "ready"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-8", "FAULT-67")
+def test_manual_claim_without_labels_adopts_running_machine(cluster):
+    cluster.machine(on=True, boot_seconds=10)
+    cluster.until("on", lambda: cluster.node() is not None and is_node_ready(cluster))
+    claim = cluster.create_manual_claim("mine")
+    assert claim.metadata.labels == {}
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.run(3600)
+    assert cluster.phase(claim) == "ready"
+    assert job_commands(cluster) == []
+    cluster.client.delete(type(claim), "mine", "lab")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["off"]
+
+
+@pytest.mark.requirement("CLAIM-69", "CLAIM-86", "FAULT-65")
+def test_newer_slot_with_same_node_name_is_invalid(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.run(2)
+    duplicate = cluster.slot_body("twin", kubernetesNodeName="node-m")
+    duplicate["spec"]["startupPodSpec"]["command"] = ["on", "m"]
+    duplicate["spec"]["shutdownPodSpec"]["command"] = ["off", "m"]
+    cluster.client.create_json(Node, duplicate, "lab")
+    second = cluster.claim("twin")
+    cluster.run(5)
+    assert cluster.reason(second) == "InvalidSlot"
+    cluster.run(1800)
+    condition = cluster.condition(cluster.slot("twin"), "InvalidSlot")
+    assert condition.reason == "NodeNameTaken"
+    assert cluster.phase(claim) == "ready"
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
+def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
+    """Delayed heartbeats can make a node look alive after its machine has powered off."""
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: cluster.power() == "off", step=0.2)
+    for _ in range(12):
+        renew_lease(cluster)
+        cluster.run(5)
+        assert is_node_ready(cluster)
+        assert cluster.phase(claim) == "ready", "the deleted claim remains until the power-off is confirmed"
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+
+
+def is_node_ready(cluster):
+    return cluster.node().condition("Ready").status == "True"
+
+
+def renew_lease(cluster):
+    """Renew the node's Lease as a kubelet heartbeat does."""
+    lease = cluster.get(Lease, "node-m", "kube-node-lease")
+    renewed = cluster.clock.now().strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    cluster.client.patch(Lease, lease.name, "kube-node-lease", MergePatch({"spec": {"renewTime": renewed}}))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
+@pytest.mark.parametrize("wanted", ["claim deleted", "unclaimed"])
+def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster, wanted):
+    cluster.machine()
+    claim = cluster.ready()
+    if wanted == "unclaimed":
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
+        press_power_button(cluster)
+    cluster.set_behaviour("m", power_off="lie")
+    cluster.until("ready", lambda: cluster.node() is not None and is_node_ready(cluster))
+    before = len(job_commands(cluster)) - (wanted == "unclaimed")
+    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    cluster.until("not ready", lambda: cluster.node() is not None and not is_node_ready(cluster))
+    if wanted == "claim deleted":
+        cluster.delete_claim(claim)
+    cluster.until("power-off sent", lambda: len(job_commands(cluster)) > before)
+    cluster.until("KubeletAlive is reported", lambda: cluster.condition(cluster.slot(), "KubeletAlive"))
+    cluster.run(600)
+    assert cluster.node() is not None, "the node of a machine that is on is never deleted"
+    assert wanted != "claim deleted" or cluster.phase(claim) == "ready"
+    assert job_commands(cluster)[before:] == ["off"] * len(job_commands(cluster)[before:])
+    assert 1 <= len(job_commands(cluster)[before:]) <= cluster.settings.max_attempts + 1
+    cluster.set_behaviour("m", power_off="obey")
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)

@@ -1,0 +1,133 @@
+"""Mutation tests: disable one safeguard and check that the fault scenarios detect it.
+
+This shows that the scenarios and their invariant monitors are able to fail.
+"""
+
+import itertools
+
+import pytest
+from harness.faults.injector import Fault, WritePoint
+from harness.faults.plans import FaultPlan, record_baseline, run_plan
+from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.result import CANARY_PASSWORD
+from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from virtual.runner import VirtualRunner
+
+from homelab_api.core import CoreNode, Job
+from homelab_autoscaler.claim.status import ClaimStatusWriter
+from homelab_autoscaler.controllers import claim as claim_controller
+from homelab_autoscaler.controllers.slot.controller import SlotReconciler
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.startup import launch as boot_operation
+from homelab_autoscaler.runtime import JsonPatch
+from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.slot import SlotBackend
+from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
+
+pytestmark = pytest.mark.faults
+
+JOB_CREATED = WritePoint("POST jobs")
+CLAIM_ENDED = WritePoint("DELETE nodeclaims/lab-m-claim1")
+TOKEN_PATH = "/spec/template/metadata/annotations/infra.homecluster.dev~1released"
+UNSUSPEND_OP = {"op": "replace", "path": "/spec/suspend", "value": False}
+
+
+def find_scenario(name):
+    return next(entry for entry in (*LIFECYCLE_SCENARIOS, *SCHEDULE_SCENARIOS) if entry.name == name)
+
+
+def violated_invariants(name):
+    result = VirtualRunner().run(find_scenario(name))
+    return {line.partition(":")[0] for line in result.violations}
+
+
+def problems_with_mutation(monkeypatch, mutate, plan, name="boot"):
+    world = VirtualRunner()
+    baseline = record_baseline(world, find_scenario(name), times=1)
+    assert plan.point in baseline.common_points
+    assert run_plan(world, find_scenario(name), baseline, plan).problems == []
+    mutate(monkeypatch)
+    return " ".join(run_plan(world, find_scenario(name), baseline, plan).problems)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-179", "FAULT-136")
+def test_detects_claim_completed_before_power_off(monkeypatch):
+    monkeypatch.setattr(claim_controller, "can_finalize_claim", lambda _: True)
+    assert "S3" in violated_invariants("shutdown")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-149")
+def test_detects_node_deleted_without_preconditions(monkeypatch):
+    monkeypatch.setattr(NodeWriter, "delete", lambda self, node: self._client.delete(CoreNode, node.name))
+    assert "S4" in violated_invariants("shutdown")
+
+
+@pytest.mark.requirement("CLAIM-145")
+def test_detects_job_unsuspended_without_preconditions(monkeypatch):
+    def release(self, job, token):
+        add_token = {"op": "add", "path": TOKEN_PATH, "value": token}
+        self._client.patch(Job, job.name, job.namespace, JsonPatch([add_token, UNSUSPEND_OP]))
+        return True
+
+    monkeypatch.setattr(JobClient, "unsuspend", release)
+    assert "S4" in violated_invariants("boot")
+
+
+@pytest.mark.slow
+def test_detects_unlimited_boot_attempts(monkeypatch):
+    baseline = record_baseline(VirtualRunner(), find_scenario("failing_job_three_times"), times=1)
+    monkeypatch.setattr(claim_controller, "next_attempt", lambda *_: 1)
+    mutated = VirtualRunner().run(find_scenario("failing_job_three_times"))
+    assert "ledger" in " ".join(mutated.outcome.differences(baseline.outcome))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-129")
+def test_detects_secret_in_status_message(monkeypatch):
+    fail = ClaimStatusWriter.fail
+    monkeypatch.setattr(
+        ClaimStatusWriter,
+        "fail",
+        lambda self, claim, reason, text: fail(self, claim, reason, f"{text} {CANARY_PASSWORD}"),
+    )
+    assert "S11" in violated_invariants("failing_job_three_times")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-63")
+def test_detects_suspended_job_ignored_after_crash(monkeypatch):
+    def mutate(patch):
+        patch.setattr(SlotReconciler, "_resolve_suspended_jobs", lambda *_: False)
+
+    assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-142")
+def test_detects_nondeterministic_job_name(monkeypatch):
+    numbers = itertools.count()
+
+    def mutate(patch):
+        patch.setattr(boot_operation, "startup_job_name", lambda name, _uid: f"{name}-{next(numbers)}-startup")
+
+    assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
+
+
+@pytest.mark.slow
+def test_detects_schedule_that_never_ends_claims(monkeypatch):
+    monkeypatch.setattr(SlotBackend, "remove", lambda *_: BackendResult())
+    assert "H1" in violated_invariants("window_closes")
+    assert "H2" in violated_invariants("deleted_while_it_serves")
+
+
+@pytest.mark.slow
+def test_detects_schedule_that_forgets_it_ended_claim(monkeypatch):
+    def mutate(patch):
+        patch.setattr(ScheduleSnapshot, "has_unrecorded_shutdown", False)
+
+    assert problems_with_mutation(
+        monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, CLAIM_ENDED), "closes_before_the_boot"
+    )

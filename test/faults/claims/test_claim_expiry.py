@@ -1,0 +1,224 @@
+"""A claim with `spec.expiresAt` ends at that time, as if the user had deleted it.
+
+The tests run on virtual time, where a boot takes about a minute.
+"""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
+
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+LIFETIME_SECONDS = 600
+
+
+def expiring_claim(cluster, seconds=LIFETIME_SECONDS):
+    """Create a claim as `homelab-autoscaler claim m --for ...` does."""
+    return cluster.claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=seconds))
+
+
+def set_expiry(cluster, claim, seconds):
+    """Set the claim to expire `seconds` from now. None removes the expiry."""
+    until = None if seconds is None else format_time(cluster.time.now() + timedelta(seconds=seconds))
+    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": {"expiresAt": until}}))
+
+
+def assert_completes(cluster, commands, reason="Expired"):
+    """Wait until the slot is idle, then check the power commands and that the claim did not fail."""
+    cluster.until("finished", lambda: cluster.slot().status.last_claim is not None and is_off_and_idle(cluster))
+    assert cluster.commands() == commands
+    last = cluster.slot().status.last_claim
+    assert (last.phase, last.reason, last.streak_at) == ("completed", reason, None)
+    assert not cluster.reasons("ClaimFailed")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-90")
+def test_expired_claim_drains_and_powers_off_machine(cluster):
+    cluster.machine()
+    claim = expiring_claim(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.pod("app")
+    cluster.create_pdb("keep", {"app": "app"})
+    cluster.run((claim.spec.expires_at - cluster.time.now()).total_seconds() - 2)
+    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (False, False)
+    cluster.run(4)
+    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (True, True)
+    assert cluster.commands() == ["on"]  # The machine stays on until the pool's drain timeout.
+    assert_completes(cluster, ["on", "off"])
+
+
+@pytest.mark.requirement("CLAIM-90")
+def test_expiry_during_boot_powers_off_without_failure(cluster):
+    cluster.machine()
+    claim = expiring_claim(cluster, 30)
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    assert_completes(cluster, ["on", "off"])
+
+
+@pytest.mark.requirement("CLAIM-90")
+def test_expiry_before_boot_sends_no_power_command(cluster):
+    cluster.machine()
+    cluster.run(1)
+    cluster.kill()
+    claim = expiring_claim(cluster)
+    cluster.run(LIFETIME_SECONDS + 5)
+    cluster.start()
+    cluster.until("ended", lambda: cluster.phase(claim) == "completed", within=5)
+    assert "no boot had begun" in cluster.refetch(claim).status.message
+    assert_completes(cluster, [])
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-91")
+@pytest.mark.parametrize("away", [LIFETIME_SECONDS, 3 * LIFETIME_SECONDS])
+def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, away):
+    cluster.machine()
+    claim = expiring_claim(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.kill()
+    cluster.run(away)
+    cluster.start()
+    cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
+    assert_completes(cluster, ["on", "off"])
+
+
+@pytest.mark.slow
+def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
+    cluster.machine()
+    claim = expiring_claim(cluster, 200)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.pod("app")
+    cluster.create_pdb("keep", {"app": "app"})
+    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    cluster.until("expired", lambda: cluster.time.now() > claim.spec.expires_at + timedelta(seconds=10))
+    assert cluster.commands() == ["on"]
+    assert_completes(cluster, ["on", "off"], "DeletedByHand")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-92")
+@pytest.mark.parametrize("longer", [2 * LIFETIME_SECONDS, None])
+def test_changed_expiry_replaces_original_expiry(cluster, longer):
+    cluster.machine()
+    claim = expiring_claim(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    set_expiry(cluster, claim, longer)
+    cluster.run(LIFETIME_SECONDS + 60)
+    assert (cluster.phase(claim), cluster.refetch(claim).deleting) == ("ready", False)
+    set_expiry(cluster, claim, 30)
+    cluster.run(28)
+    assert not cluster.refetch(claim).deleting
+    cluster.run(4)
+    assert cluster.refetch(claim).deleting
+    assert_completes(cluster, ["on", "off"])
+
+
+def deletes_claim(method, target, body):
+    del body
+    return method == "DELETE" and "/nodeclaims/" in target
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-92")
+def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
+    cluster.machine()
+    claim = expiring_claim(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    injection = RequestHook(
+        cluster, deletes_claim, before=True, action=lambda: set_expiry(cluster, claim, LIFETIME_SECONDS)
+    )
+    cluster.until("fault injected", lambda: injection.triggered)
+    cluster.run(60)
+    assert (cluster.phase(claim), cluster.refetch(claim).deleting, cluster.commands()) == ("ready", False, ["on"])
+    assert_completes(cluster, ["on", "off"])
+
+
+def creates_job(method, target, body):
+    del body
+    return method == "POST" and target.partition("?")[0].endswith("/jobs")
+
+
+@pytest.mark.requirement("CLAIM-90")
+def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
+    cluster.machine()
+    cluster.run(1)
+    claims = []
+    injection = RequestHook(cluster, creates_job, action=lambda: set_expiry(cluster, claims[0], -1))
+    claims.append(expiring_claim(cluster))
+    cluster.until("fault injected", lambda: injection.triggered)
+    cluster.until("finished", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == []
+    assert cluster.slot().status.last_claim.reason == "Expired"
+
+
+@pytest.mark.requirement("CLAIM-93")
+def test_schedule_claims_machine_after_manual_claim_expires(cluster):
+    cluster.machine()
+    claim = expiring_claim(cluster)  # The claim expires at 09:10. The schedule window is 09:05 to 09:20.
+    cluster.schedule()
+    cluster.until("finished", lambda: cluster.refetch(claim) is None)
+    cluster.until("claimed", lambda: any(other.wants_machine for other in cluster.claims()), within=300)
+    assert cluster.claims()[0].spec.call == "Schedule"
+
+
+class CrashAtWrite:
+    """Crash the operator at write number `at`, counted from now."""
+
+    def __init__(self, cluster, at, *, after):
+        self.writes = 0
+        self.struck = False
+        self._at = at
+        transport = cluster.operator.client.transport
+        if after:
+            transport.after = self._on_request
+        else:
+            transport.before = self._on_request
+
+    def _on_request(self, method, _target, _body):
+        if method == "GET" or self.struck:
+            return
+        self.writes += 1
+        if self.writes == self._at:
+            self.struck = True
+            raise OperatorKilled
+
+
+def run_expiry_with_crash(at, *, after):
+    """Let a claim expire and crash the operator at write `at` (0 for never). Return the write count."""
+    with VirtualCluster() as cluster:
+        cluster.start()
+        cluster.machine()
+        claim = expiring_claim(cluster, 120)
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+        cluster.until("about to expire", lambda: cluster.time.now() > claim.spec.expires_at - timedelta(seconds=5))
+        crash = CrashAtWrite(cluster, at, after=after)
+        cluster.until("claim gone or operator crashed", lambda: crash.struck or cluster.phase(claim) == "gone")
+        writes = crash.writes
+        if crash.struck:
+            cluster.restart()
+        assert_completes(cluster, ["on", "off"])
+        assert cluster.phase(claim) == "gone"
+        assert crash.struck is bool(at)
+        return writes
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-91")
+def test_expiry_completes_after_crash_at_any_write():
+    writes = run_expiry_with_crash(0, after=False)
+    assert writes >= 10
+    for at in range(1, writes + 1):
+        for after in (False, True):
+            try:
+                run_expiry_with_crash(at, after=after)
+            except AssertionError as error:
+                raise AssertionError(f"{'after' if after else 'before'} write {at}: {error}") from error

@@ -1,0 +1,175 @@
+"""Claims that outlive their machines, and machines that outlive their claims.
+
+Reproduces bug reports of other projects. See "claim-leak" and "finalizer-deadlock" in docs/field-reports.md.
+"""
+
+import pytest
+from virtual.cluster import run_sync
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim, SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apimachinery import resources
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-139", "FIELD-40")
+def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", image_missing=True)
+    cluster.delete_claim(claim)
+    cluster.run(2400)
+    found = cluster.refetch(claim)
+    assert found.deleting
+    assert found.committed
+    condition = cluster.condition(found, ClaimCondition.NEEDS_HUMAN)
+    assert "3 shutdown Jobs" in condition.message
+    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
+    assert cluster.reasons().count("ShutdownJobTimeout") == 3
+    created = [write for write in cluster.writes() if write.verb == "create" and "shutdown" in write.name]
+    assert len([write for write in created if write.resource.endswith("jobs")]) == 3
+    cluster.scripts.scripts.clear()
+    cluster.until("a later attempt succeeds", lambda: cluster.phase(claim) == "gone")
+    assert cluster.power() == "off"
+
+
+@pytest.mark.requirement("CLAIM-14", "STATE-67")
+def test_claim_deleted_before_startup_creates_no_job(cluster):
+    cluster.machine()
+    cluster.run(1)
+    cluster.kill()
+    claim = cluster.claim()
+    cluster.delete_claim(claim, "CancelledByDecreaseTargetSize")
+    assert cluster.phase(claim) == "gone"
+    cluster.start()
+    cluster.run(600)
+    assert cluster.jobs() == []
+    assert cluster.commands() == []
+
+
+@pytest.mark.requirement("CLAIM-61", "FIELD-41")
+def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    cluster.run(30)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
+    assert cluster.commands() == [], "no power command was sent"
+    assert all(job.finished for job in cluster.jobs())
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-181", "STATE-102", "FAULT-63", "FIELD-43")
+@pytest.mark.parametrize("stopped", [False, True], ids=["operator running", "operator down"])
+def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(cluster, stopped):
+    cluster.machine()
+    claim = cluster.ready()
+    if stopped:
+        cluster.kill()
+    cluster.client.delete(CoreNode, "node-m")
+    if stopped:
+        cluster.run(120)
+        cluster.start()
+    cluster.run(5)
+    assert cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
+    assert cluster.commands() == ["on"], "no power command before the grace is over"
+    cluster.run(cluster.settings.boot_budget)
+    assert cluster.reason(claim) == "MachineGone"
+    assert cluster.target() == 0
+    cluster.until("off", lambda: cluster.power() == "off", within=600)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-109", "FIELD-42")
+def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
+    cluster.delete_claim(claim)
+    assert cluster.phase(claim) == "gone"
+    cluster.until("off", lambda: cluster.power() == "off", within=600)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-50", "STATE-39", "FIELD-44")
+def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("it seems off", lambda: cluster.node().condition("Ready").status == "Unknown")
+    cluster.run(60)
+    cluster.kill()
+    cluster.delete_claim(claim)
+    cluster.client.delete(CoreNode, "node-m")
+    cluster.start()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-97", "STATE-65", "STATE-93", "STATE-137", "FAULT-46", "FIELD-45")
+def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", power_off="lie")
+    cluster.delete_claim(claim)
+    cluster.run(200)
+    found = cluster.refetch(claim)
+    assert found.committed
+    assert cluster.slot().status.phase == "draining"
+    assert found.status.shutdown_attempts == 2, "the first attempt and its two-minute wait have ended"
+    cluster.set_behaviour("m", power_off="obey")
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands().count("off") == 3
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-213", "FIELD-126")
+def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluster):
+    cluster.machine(boot_seconds=20)
+    claim = cluster.ready(call=Call.MANUAL)
+    cluster.set_behaviour("m", power_off="refuse")
+    cluster.delete_claim(claim)
+    cluster.kill()
+    cluster.run(300)
+    assert cluster.refetch(claim).deleting
+    patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}}
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(patch))
+    cluster.start()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
+    last = cluster.slot().status.last_claim
+    assert last.reason == "Abandoned"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
+def test_deleted_slot_remains_until_machine_is_off(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.client.delete(Node, "m", "lab")
+    cluster.run(1)
+    assert cluster.slot() is not None
+    cluster.until("the slot is gone", lambda: cluster.slot() is None)
+    assert cluster.power() == "off"
+    assert cluster.phase(claim) == "gone"
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-113", "FIELD-127")
+def test_deleting_nodeclaim_crd_powers_off_claimed_machines(cluster):
+    cluster.machine("a")
+    cluster.machine("b")
+    cluster.ready("a")
+    cluster.ready("b")
+    target = resources.path(resources.CRDS, name="nodeclaims.infra.homecluster.dev")
+    run_sync(cluster.plane.server.local().delete(target))
+    cluster.until("off", lambda: cluster.power("a") == cluster.power("b") == "off")
+    cluster.run(60)
+    assert cluster.commands("a") == cluster.commands("b") == ["on", "off"]

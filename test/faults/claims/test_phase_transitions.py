@@ -1,0 +1,395 @@
+"""Claim phase transitions: write order, events, conditions, deadlines and attempt numbers."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.operator import FakeEventRecorder
+from virtual.queries import (
+    OPERATOR_USER,
+    annotation_history,
+    field_history,
+    is_off_and_idle,
+    job_commands,
+    operator_writes_to,
+    value_at,
+)
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
+from homelab_autoscaler.claim.status import ClaimStatusWriter
+from homelab_autoscaler.claim.transitions import IllegalTransitionError
+from homelab_autoscaler.runtime import ConflictError, MergePatch, Result
+
+TRANSITION_EVENTS = {"ClaimBooting", "ClaimReady", "ClaimFailed", "ClaimCancelled", "ClaimCompleted", "ClaimSuperseded"}
+
+
+def transition_events(cluster, claim):
+    """Return the reasons of the claim's transition events, in order."""
+    return [reason for reason in cluster.reasons(claim.name) if reason in TRANSITION_EVENTS]
+
+
+def event_message(cluster, claim, reason):
+    """Return the message of the claim's only event with this reason."""
+    (found,) = [entry.message for entry in cluster.reported if (entry.name, entry.reason) == (claim.name, reason)]
+    return found
+
+
+@pytest.fixture
+def claim_and_recorder(cluster):
+    """A pending claim and a `ClaimRecorder`, with the operator stopped."""
+    cluster.machine()
+    cluster.run(1)
+    cluster.kill()
+    return cluster.create_manual_claim("mine"), ClaimStatusWriter(
+        cluster.client, FakeEventRecorder(cluster.clock, cluster.reported), cluster.clock, lambda *_: None
+    )
+
+
+@pytest.mark.requirement("CLAIM-78", "STATE-9", "STATE-72")
+def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and_recorder):
+    claim, recorder = claim_and_recorder
+    claim = recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    ended = recorder.fail(claim, Reason.STARTUP_JOB_FAILED, "")
+    before, event_count = cluster.plane.server.store.revision, len(cluster.reported)
+    for to, reason in (
+        (ClaimPhase.READY, Reason.MACHINE_READY),
+        (ClaimPhase.COMPLETED, Reason.NODE_DELETED),
+        (ClaimPhase.FAILED, Reason.DEADLINE_EXCEEDED),
+    ):
+        with pytest.raises(IllegalTransitionError):
+            recorder.transition(ended, to, reason)
+    assert cluster.plane.server.store.revision == before
+    assert len(cluster.reported) == event_count
+    assert cluster.reason(claim) == "StartupJobFailed"
+
+
+@pytest.mark.requirement("CLAIM-107", "STATE-72")
+def test_conflicting_transition_emits_no_event(cluster, claim_and_recorder):
+    claim, recorder = claim_and_recorder
+    cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"labels": {"example.org/changed": "1"}}}))
+    with pytest.raises(ConflictError):
+        recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    assert cluster.phase(claim) == "pending"
+    assert transition_events(cluster, claim) == []
+
+
+@pytest.mark.requirement("CLAIM-107", "CLAIM-127", "STATE-73", "STATE-87")
+def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_and_recorder):
+    claim, recorder = claim_and_recorder
+    claim = recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    before = cluster.plane.server.store.revision
+    recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    recorder.conditions(claim, *claim.status.conditions)
+    recorder.seed(recorder.seed(claim, 2), 3)
+    assert cluster.plane.server.store.revision == before + 1, "only the first attempt number is written"
+    assert cluster.refetch(claim).status.attempt == 2
+    assert transition_events(cluster, claim) == ["ClaimBooting"]
+
+
+@pytest.mark.requirement("CLAIM-106", "STATE-75")
+def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(cluster, claim_and_recorder):
+    claim, recorder = claim_and_recorder
+
+    def set_ready(claim, *, status, reason):
+        return recorder.conditions(claim, new_condition(ClaimCondition.READY, status, reason))
+
+    claim = recorder.conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
+    claim = set_ready(claim, status=False, reason="A")
+    since = claim.condition(ClaimCondition.READY).last_transition_time
+    cluster.run(10)
+    claim = set_ready(claim, status=False, reason="B")
+    assert claim.condition(ClaimCondition.READY).last_transition_time == since
+    assert claim.condition(ClaimCondition.READY).reason == "B"
+    claim = set_ready(claim, status=True, reason="C")
+    assert claim.condition(ClaimCondition.READY).last_transition_time == since + timedelta(seconds=10)
+    assert claim.condition(ClaimCondition.NO_DEADLINE).status == "True"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-61", "STATE-71", "STATE-75")
+def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(cluster):
+    cluster.machine()
+    cluster.run(1)
+    claim = cluster.claim()
+    assert claim.status.phase is None, "a new claim has no phase and counts as pending"
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting", step=0.1)
+    assert cluster.refetch(claim).condition(ClaimCondition.READY).status == "False"
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    ready_claim = cluster.refetch(claim)
+    assert ready_claim.condition(ClaimCondition.READY).status == "True"
+    assert ready_claim.condition(ClaimCondition.MACHINE_COMMITTED).status == "True"
+    cluster.run(3600)
+    assert transition_events(cluster, claim) == ["ClaimBooting", "ClaimReady"], "waiting emits no transition event"
+    cluster.delete_claim(claim)
+    revisions = []
+
+    def watch(change):
+        if change.stored.key.name == claim.name and change.type == "MODIFIED":
+            revisions.append(NodeClaim.from_json(change.stored.load()))
+
+    cluster.plane.server.store.listeners.append(watch)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    last = revisions[-1]
+    assert (last.status.phase, last.status.reason) == ("completed", "NodeDeleted")
+    assert last.condition(ClaimCondition.MACHINE_OBSERVED_OFF).status == "True"
+    assert last.condition(ClaimCondition.READY).status == "False"
+    assert last.status.finished_at is not None
+    assert cluster.reasons(claim.name)[0] == "ClaimCreated"
+    assert transition_events(cluster, claim) == ["ClaimBooting", "ClaimReady", "ClaimCompleted"]
+    job = ready_claim.status.job_name
+    deadline = claim.spec.deadline_at.strftime("%H:%M:%S")
+    assert f"attempt 1, deadline {claim.spec.deadline_at:%Y-%m-%dT%H:%M:%S}" in event_message(
+        cluster, claim, "ClaimCreated"
+    )
+    for part in ("attempt 1", f"Job {job}", deadline):
+        assert part in event_message(cluster, claim, "ClaimBooting")
+    took = (ready_claim.status.ready_at - claim.spec.requested_at).total_seconds()
+    for part in ("attempt 1", f"Job {job}", f"after 1m{took - 60:g}"):
+        assert part in event_message(cluster, claim, "ClaimReady")
+    assert "after 1h" in event_message(cluster, claim, "ClaimCompleted")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141")
+@pytest.mark.parametrize(
+    ("said", "reason", "event"),
+    [
+        ("NodeDeleted", "NodeDeleted", "ClaimCompleted"),
+        ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize", "ClaimCancelled"),
+        ("", "DeletedByHand", "ClaimCompleted"),
+    ],
+)
+def test_completed_claim_records_deletion_reason(cluster, said, reason, event):
+    cluster.machine()
+    claim = cluster.claim()
+    cluster.until("booting", lambda: cluster.power() == "booting")
+    if said:
+        cluster.delete_claim(claim, said)
+    else:
+        cluster.client.delete(NodeClaim, claim.name, "lab")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    last = cluster.slot().status.last_claim
+    assert (last.phase, last.reason) == ("completed", reason)
+    assert transition_events(cluster, claim) == ["ClaimBooting", event]
+    assert job_commands(cluster) == ["on", "off"], "the startup finishes and is followed by a shutdown"
+
+
+@pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
+def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
+    """With this order, a crash after any write leaves either nothing or a recognizable startup."""
+    cluster.machine()
+    cluster.run(1)
+    since = cluster.plane.server.store.revision
+    claim = cluster.ready()
+    steps = []
+    for write in cluster.writes(since):
+        after = write.after
+        if write.user != OPERATOR_USER:
+            continue
+        if is_locked(write.before) != is_locked(after):
+            steps.append("locked" if is_locked(after) else "unlocked")
+        elif write.resource == "nodeclaims" and "metadata.finalizers" in write.fields:
+            steps.append("finalizer")
+        elif write.resource == "jobs" and write.verb == "create":
+            assert after["spec"]["suspend"] is True
+            steps.append("Job")
+        elif write.resource == "jobs" and "spec.suspend" in write.fields:
+            steps.append("released")
+        elif write.resource == "nodeclaims" and value_at(write.before, "status.phase") != value_at(
+            after, "status.phase"
+        ):
+            steps.append(after["status"]["phase"])
+        elif write.resource == "nodeclaims" and "spec.deadlineAt" in write.fields:
+            steps.append("no deadline")
+    assert steps == ["locked", "finalizer", "Job", "booting", "released", "ready", "no deadline", "unlocked"]
+    assert cluster.refetch(claim).status.job_name == f"{claim.name}-startup"
+    assert field_history(cluster, NodeClaim, claim.name, "status.observedGeneration") == [1, 2]
+    assert cluster.condition(cluster.refetch(claim), "MachineCommitted").reason == "PowerRequested"
+
+
+def test_claim_for_running_machine_starts_after_five_minutes_without_power_request(cluster):
+    cluster.machine(on=True, boot_seconds=10.0)
+    cluster.until("the node is Ready", lambda: cluster.node() and cluster.condition(cluster.node(), "Ready"))
+    claim = cluster.ready()
+    status = cluster.refetch(claim).status
+    assert (status.started_at, status.power_requested_at) == (claim.spec.requested_at + timedelta(minutes=5), None)
+    assert cluster.commands() == []
+
+
+def is_locked(body):
+    return body is not None and names.ANNOTATION_LOCK in (body["metadata"].get("annotations") or {})
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-113", "STATE-82")
+def test_changing_provision_time_does_not_affect_existing_claims(cluster):
+    cluster.group(maxNodeProvisionTime="20m")
+    cluster.machine(join_refused=True)
+    assert cluster.increase()
+    (claim,) = cluster.claims()
+    assert claim.spec.max_node_provision_time == timedelta(minutes=20)
+    assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=20)
+    cluster.run(60)
+    cluster.group(maxNodeProvisionTime="2h")
+    cluster.run(60)
+    assert cluster.refetch(claim).spec == claim.spec
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    ended = cluster.refetch(claim).status
+    assert ended.reason == "DeadlineExceeded"
+    assert claim.spec.deadline_at <= ended.finished_at <= claim.spec.deadline_at + timedelta(seconds=2)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-79")
+def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
+    """The Job takes 5 minutes, registration 90 seconds more, and readiness another 4 minutes."""
+    taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+    cluster.machine(boot_seconds=380.0, startup_taints=(taint,), startup_taints_clear=235.0)
+    cluster.script("on", "m", seconds=296)
+    claim = cluster.claim()
+    assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=12, seconds=10)
+    took = cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=730)
+    assert took > 610
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-51", "CLAIM-80", "STATE-40", "STATE-64", "STATE-83")
+@pytest.mark.parametrize("phase", ["pending", "booting"])
+def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
+    cluster.machine(boot_seconds=600 if phase == "booting" else 60)
+    cluster.run(1)
+    if phase == "pending":
+        cluster.operator.reconcilers["slot"] = _PausedReconciler(cluster.operator.reconcilers["slot"])
+    deadline = cluster.clock.now() + timedelta(seconds=45)
+    claim = cluster.create_manual_claim("mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"))
+    cluster.run(30)
+    assert cluster.phase(claim) == phase
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=30)
+    assert cluster.reason(claim) == "DeadlineExceeded"
+    if phase == "pending":
+        cluster.operator.reconcilers["slot"] = cluster.operator.reconcilers["slot"].original
+        cluster.call_in_loop(cluster.at("m").press_button)
+        cluster.until("on", lambda: cluster.power() == "up")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == (["off"] if phase == "pending" else ["on", "off"])
+
+
+class _PausedReconciler:
+    """Replaces a reconciler with one that only requeues."""
+
+    def __init__(self, original):
+        self.original = original
+
+    def reconcile(self, request):
+        del request
+        return Result(requeue_after=5.0)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-116", "STATE-86")
+def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    assert cluster.refetch(claim).spec.deadline_at is None
+    past = {"spec": {"deadlineAt": "2026-03-04T09:00:00Z"}}
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"status": {"attempt": 4}}), subresource="status")
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(past))
+    cluster.run(900)
+    assert cluster.phase(claim) == "ready"
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-57", "STATE-64", "STATE-111")
+def test_stuck_startup_without_deadline_fails_with_stuck_transition(cluster):
+    """The Job is deleted and the node never registers, so nothing else would end the claim."""
+    cluster.machine(join_refused=True)
+    claim = cluster.create_manual_claim("mine")
+    cluster.until("the Job is over", lambda: any(job.succeeded for job in cluster.jobs()))
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, "lab", propagation="Background")
+    started = cluster.refetch(claim).status.started_at
+    cluster.until("ended", lambda: cluster.phase(claim) == "failed")
+    status = cluster.refetch(claim).status
+    assert status.reason == "StuckTransition"
+    limit = timedelta(seconds=cluster.settings.stuck_threshold())
+    assert limit == timedelta(seconds=1030), "one boot window and one lock window; never less than fifteen minutes"
+    assert limit <= status.finished_at - started <= limit + timedelta(seconds=5)
+    cluster.run(0.1)
+    assert annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)[:2] == ["scale-up", None]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-127", "STATE-87", "STATE-88")
+def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
+    """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
+    cluster.machine()
+    cluster.script("on", "m", sends=0, code=1)
+    claims = []
+    for number in range(4):
+        if number == 2:
+            cluster.scripts.scripts.clear()
+        claim = cluster.claim()
+        claims.append(claim)
+        cluster.until("ready or failed", lambda claim=claim: cluster.phase(claim) in {"failed", "ready"})
+        if number == 2:
+            cluster.set_behaviour("m", power_off="lie")
+            cluster.delete_claim(claim)
+            cluster.run(300)
+            assert cluster.refetch(claim).status.shutdown_attempts == 3
+            cluster.set_behaviour("m", power_off="obey")
+            cluster.call_in_loop(cluster.at("m").cut_power)
+        if number < 3:
+            cluster.until("off", lambda: is_off_and_idle(cluster, by_us=False))
+        if number == 2:
+            assert not cluster.condition(cluster.slot(), "Exhausted"), "becoming ready resets the failure streak"
+    assert [field_history(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-89")
+def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
+    """After a failed claim and a successful one, `lastClaim` has no field left from the failure."""
+    cluster.machine()
+    cluster.script("on", "m", sends=0, code=1)
+    first = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(first) == "failed")
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    failed = cluster.slot().status.last_claim
+    assert failed.streak_at is not None
+    assert failed.deadline_at is not None
+    cluster.scripts.scripts.clear()
+    second = cluster.ready()
+    cluster.delete_claim(second)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    completed = cluster.slot().status.last_claim
+    assert (completed.uid, completed.attempt, completed.reached_ready) == (second.uid, 2, True)
+    assert completed.streak_at is None
+    assert completed.deadline_at is None, "a ready claim has no deadline"
+    assert cluster.refetch(cluster.ready()).status.attempt == 1
+
+
+@pytest.mark.requirement("CLAIM-81", "STATE-41", "STATE-64", "STATE-91")
+def test_claim_over_attempt_limit_fails_without_creating_job(cluster):
+    cluster.machine()
+    cluster.script("on", "m", sends=0, code=1)
+    for _ in range(3):
+        claim = cluster.claim()
+        cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed")
+        cluster.until("off", lambda: is_off_and_idle(cluster))
+    jobs = {job.name for job in cluster.jobs()}
+    since = cluster.plane.server.store.revision
+    fourth = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(fourth) == "failed", within=5)
+    assert cluster.reason(fourth) == "AttemptLimitExceeded"
+    assert cluster.refetch(fourth).status.attempt == 4
+    cluster.run(60)
+    assert {job.name for job in cluster.jobs()} <= jobs
+    assert not [write for write in operator_writes_to(cluster, Node, "m", since) if is_locked(write.after)]
+    assert not cluster.refetch(fourth).committed
+    assert cluster.slot().status.last_claim.attempt == 3, "the rejected claim does not count as an attempt"

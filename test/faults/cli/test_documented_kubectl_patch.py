@@ -1,0 +1,60 @@
+"""Run the fix documented in docs/reasons/ShutdownAttemptLimitReached.md with real kubectl."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from installed.cluster import kubectl
+
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_simulation.machines.spec import Firmware
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.slow]
+DOC_PAGE = Path(__file__).parents[3] / "docs" / "reasons" / "ShutdownAttemptLimitReached.md"
+
+
+def documented_patch():
+    """Return the status patch exactly as the documentation page shows it."""
+    match = re.search(r"--subresource=status --type=merge -p\s+'([^']*)'", DOC_PAGE.read_text(encoding="utf-8"))
+    assert match, "the page must document the patch that retries immediately"
+    return match.group(1)
+
+
+@pytest.mark.requirement("CLAIM-139", "STATE-140", "FAULT-84")
+def test_documented_patch_retries_shutdown_while_old_jobs_still_exist(make_machine_harness, settings_with):
+    """The patch skips the long retry pause. The old, finished Jobs must not block or replace a new Job."""
+    scene = make_machine_harness(settings=settings_with(off_settle=2, shutdown_pause=600), power_off=Firmware.REFUSE)
+    scene.manager()
+    claim = scene.ready()
+    scene.pool.delete_claim(claim)
+    scene.pool.until("all attempts are used", lambda: _needs_human_status(scene, claim) == "True")
+    failed_jobs = [job.name for job in scene.pool.jobs() if "-shutdown-" in job.name]
+    assert (len(failed_jobs), scene.commands) == (3, ["on", "off", "off", "off"])
+
+    scene.world.set_behaviour(scene.machine, power_off=Firmware.OBEY)
+    kubectl(
+        "patch",
+        "nodeclaim",
+        claim.name,
+        "-n",
+        scene.pool.namespace,
+        "--subresource=status",
+        "--type=merge",
+        "-p",
+        documented_patch(),
+        kubeconfig=scene.world.kubeconfig,
+    )
+
+    scene.until_off_and_idle()
+    assert scene.commands[:5] == ["on", *["off"] * 4]
+    results = [entry.result for entry in scene.world.ledger(scene.machine)]
+    assert results[1:5] == [*["refused"] * 3, "accepted"]
+    names = {job.name for job in scene.pool.jobs() if "-shutdown-" in job.name}
+    assert names > set(failed_jobs), "the old Jobs must remain and the fourth attempt must get a new Job"
+
+
+def _needs_human_status(scene, claim):
+    condition = scene.pool.client.get(NodeClaim, claim.name, scene.pool.namespace).condition("NeedsHuman")
+    return condition.status if condition else ""

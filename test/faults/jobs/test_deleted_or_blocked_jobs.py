@@ -1,0 +1,129 @@
+"""Power Jobs that are deleted, or that cannot run because of a quota or a missing image."""
+
+import pytest
+from virtual.queries import is_off_and_idle
+from virtual.scripts import PowerScript
+
+from homelab_api.core import Job, Pod
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+
+
+def delete_jobs(cluster, *, only_running=True):
+    """Delete the unfinished Jobs (all Jobs if `only_running` is false) and every pod."""
+    for job in cluster.jobs():
+        if not only_running or not job.finished:
+            cluster.client.delete(Job, job.name, "lab", propagation="Background")
+    for pod in cluster.pods():
+        cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
+
+
+@pytest.mark.requirement("CLAIM-218", "STATE-156", "FAULT-75")
+def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluster):
+    cluster.machine()
+    cluster.script("on", "m", hangs=True)
+    claim = cluster.claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
+    delete_jobs(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.commands() == ["on"], "the machine booted, so the lost Job does not matter"
+
+
+@pytest.mark.requirement("CLAIM-218", "STATE-156")
+def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
+    cluster.machine()
+    cluster.script("on", "m", sends=0, hangs=True)
+    claim = cluster.claim()
+    cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
+    cluster.run(5)
+    delete_jobs(cluster)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    assert cluster.reason(claim) == "DeadlineExceeded"
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert set(cluster.commands()) <= {"off"}
+
+
+@pytest.mark.requirement("CLAIM-161")
+def test_shutdown_job_deleted_while_running_is_retried(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", sends=0, hangs=True)
+    cluster.delete_claim(claim)
+    cluster.until("running", lambda: any(not job.finished for job in cluster.jobs()))
+    cluster.run(5)
+    cluster.scripts.scripts.clear()
+    delete_jobs(cluster)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-146", "FAULT-75")
+@pytest.mark.parametrize("when", ["booting", "ready", "off"])
+def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
+    cluster.machine()
+    claim = cluster.claim()
+    cluster.until("power-on sent", lambda: any(job.succeeded for job in cluster.jobs()))
+    if when != "booting":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    if when == "off":
+        cluster.delete_claim(claim)
+        cluster.until("free", lambda: is_off_and_idle(cluster))
+    delete_jobs(cluster, only_running=False)
+    cluster.run(1800)
+    assert cluster.commands() == (["on", "off"] if when == "off" else ["on"])
+    if when != "off":
+        assert cluster.phase(claim) == "ready"
+
+
+@pytest.mark.requirement("FAULT-78")
+@pytest.mark.parametrize("when", ["boot", "shutdown"])
+def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
+    cluster.machine()
+    claim = cluster.ready() if when == "shutdown" else None
+    denial = Fault(kind="error", verb="create", resource="pods", namespace="lab", code=403, message="exceeded quota")
+    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(denial))
+    if when == "boot":
+        claim = cluster.claim()
+        elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+        assert elapsed <= cluster.settings.autoscaler_max_node_provision_time
+        assert cluster.reason(claim) == "DeadlineExceeded"
+        assert "exceeded quota" in cluster.refetch(claim).status.message
+    else:
+        cluster.delete_claim(claim)
+        cluster.until("reported", lambda: "Refused" in cluster.reasons("m"), within=60)
+        cluster.run(1800)
+        assert cluster.power() == "up"
+        assert cluster.phase(claim) == "ready", "the deleted claim remains while the machine is on"
+    assert cluster.commands() == ["on"] * (when == "shutdown")
+    cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=600)
+    assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), (
+        "no shutdown is needed if no power-on was sent"
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-78")
+@pytest.mark.parametrize("when", ["boot", "shutdown"])
+def test_image_pull_failure_ends_operation_in_time(cluster, when):
+    cluster.machine()
+    claim = cluster.ready() if when == "shutdown" else None
+    cluster.scripts.scripts["on" if when == "boot" else "off", "m"] = PowerScript(image_missing=True)
+    if when == "boot":
+        claim = cluster.claim()
+        elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+        assert elapsed <= cluster.settings.boot_budget
+        assert cluster.reason(claim) == "StartupJobTimeout"
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
+        assert cluster.commands() == []
+        return
+    cluster.delete_claim(claim)
+    cluster.until("reported", lambda: "ShutdownAttemptLimitReached" in cluster.reasons(claim.name))
+    assert cluster.condition(cluster.slot(), "NeedsHuman")
+    assert (cluster.power(), cluster.phase(claim)) == ("up", "ready")
+    cluster.scripts.scripts.clear()
+    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
+    assert cluster.commands() == ["on", "off"]

@@ -1,0 +1,302 @@
+"""Another actor deletes, suspends or unsuspends a power Job. Each attempt sends at most one command."""
+
+import pytest
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import JsonPatch, MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+def is_job_running(cluster, command):
+    return cluster.commands()[-1:] == [command] and any(not job.finished for job in cluster.jobs())
+
+
+def suspend_jobs(cluster, *, value=True):
+    for job in cluster.jobs():
+        if not job.finished and job.suspended is not value:
+            cluster.client.patch(Job, job.name, "lab", MergePatch({"spec": {"suspend": value}}))
+
+
+def delete_jobs(cluster):
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, "lab", propagation="Background")
+
+
+def crash_before_unsuspend(cluster):
+    """Make the operator crash just before it unsuspends a Job."""
+
+    def before(method, target, body):
+        if method == "PATCH" and "/jobs/" in target and b"suspend" in body:
+            raise OperatorKilled
+
+    cluster.operator.client.transport.before = before
+
+
+@pytest.fixture(params=[False, True], ids=["same manager", "new manager"])
+def maybe_restart(request, cluster):
+    return cluster.restart if request.param else lambda: None
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-116")
+@pytest.mark.parametrize("meddle", [delete_jobs, suspend_jobs])
+@pytest.mark.parametrize("asked_by", ["claim", "nobody"])
+def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, meddle, maybe_restart, asked_by):
+    cluster.machine(stop_seconds=60.0, on=asked_by == "nobody")
+    if asked_by == "claim":
+        cluster.delete_claim(cluster.ready())
+    cluster.script("off", "m", seconds=15.0)
+    cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
+    before = len(cluster.commands())
+    meddle(cluster)
+    maybe_restart()
+    cluster.run(2)
+    reason = "JobVanished" if meddle is delete_jobs else "JobSuspended"
+    assert reason in cluster.reasons()
+    assert cluster.condition(cluster.slot(), "JobLost").reason == reason
+    assert not cluster.increase()
+    cluster.run(110)
+    assert len(cluster.commands()) == before, "the operator must first wait to see if the machine powers off"
+    cluster.scripts.scripts.clear()
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
+    assert cluster.commands().count("off") <= 2, "at most one more power-off may be sent as confirmation"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-114")
+def test_repeatedly_suspended_shutdown_runs_once_per_attempt(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", sends=0, seconds=15.0)
+    cluster.delete_claim(claim)
+    end = cluster.seconds + 900
+    while cluster.seconds < end:
+        suspend_jobs(cluster)
+        cluster.run(0.5)
+    assert sum(command == "off" for command, _, _ in cluster.scripts.runs) <= 3
+    assert len({job for command, _, job in cluster.scripts.runs if command == "off"}) == sum(
+        command == "off" for command, _, _ in cluster.scripts.runs
+    )
+    assert cluster.power() == "up"
+    assert cluster.condition(cluster.slot(), "NeedsHuman")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("meddle", [delete_jobs, suspend_jobs])
+def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, meddle, maybe_restart):
+    cluster.machine()
+    cluster.script("on", "m", seconds=15.0)
+    claim = cluster.claim()
+    cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
+    meddle(cluster)
+    maybe_restart()
+    cluster.run(2)
+    reason = "JobVanished" if meddle is delete_jobs else "JobSuspended"
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == reason
+    assert reason in cluster.reasons(claim.name)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
+    cluster.machine()
+    cluster.script("on", "m", sends=0, seconds=5.0, code=1)
+    claim = cluster.claim()
+    cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()), step=0.2)
+    cluster.kill()
+    cluster.run(10)
+    delete_jobs(cluster)
+    cluster.start()
+    cluster.run(2)
+    assert "JobVanished" in cluster.reasons(claim.name)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    found = cluster.refetch(claim)
+    assert found.status.reason == "DeadlineExceeded"
+    assert "was lost" in found.status.message
+
+
+@pytest.mark.requirement("FIELD-115")
+@pytest.mark.parametrize("operation", ["boot", "shutdown"])
+def test_job_unsuspended_by_another_actor_is_deleted_immediately(cluster, operation):
+    cluster.machine()
+    claim = cluster.ready() if operation == "shutdown" else None
+    command_count = len(cluster.commands())
+    cluster.script("on" if operation == "boot" else "off", "m", sends=0, seconds=200.0)
+
+    crash_before_unsuspend(cluster)
+    if operation == "boot":
+        claim = cluster.claim()
+    else:
+        cluster.delete_claim(claim)
+    cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
+    cluster.run(1)
+    (waiting,) = [job for job in cluster.jobs() if job.suspended]
+    suspend_jobs(cluster, value=False)
+    cluster.run(1)
+    cluster.restart()
+    cluster.run(2)
+    assert all(job.uid != waiting.uid for job in cluster.jobs())
+    assert "ReleasedByOthers" in cluster.reasons()
+    assert len(cluster.commands()) == command_count
+    cluster.scripts.scripts.clear()
+    if operation == "shutdown":
+        cluster.until("free", lambda: is_off_and_idle(cluster), within=7200)
+        assert cluster.commands() == ["on", "off"]
+
+
+def test_job_that_was_suspended_again_cannot_be_unsuspended_twice(cluster):
+    """A paused former leader may still hold a copy of the Job from before it was unsuspended."""
+    cluster.machine()
+    crash_before_unsuspend(cluster)
+    claim = cluster.claim()
+    cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
+    cluster.run(1)
+    cluster.kill()
+    jobs = JobClient(cluster.client, cluster.clock, cluster.settings)
+    (before,) = cluster.jobs()
+    assert jobs.unsuspend(before, f"lease/1/{claim.uid}")
+    suspend_jobs(cluster)
+    assert not jobs.unsuspend(before, f"lease/0/{claim.uid}")
+    (after,) = cluster.jobs()
+    assert not jobs.unsuspend(after, f"lease/2/{claim.uid}")
+    assert all(job.suspended for job in cluster.jobs())
+
+
+@pytest.mark.slow
+def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
+    cluster.machine(stop_seconds=200.0)
+    claim = cluster.ready()
+    cluster.script("off", "m", hangs=True)
+    cluster.delete_claim(claim)
+    cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, "lab", propagation="Orphan")
+    cluster.run(10)
+    assert [pod.name for pod in cluster.pods() if "shutdown" in pod.name] == []
+    assert "JobVanished" in cluster.reasons()
+    cluster.scripts.scripts.clear()
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
+    assert cluster.commands() == ["on", "off", "off"], "one more power-off is sent as confirmation"
+
+
+def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(cluster):
+    cluster.machine(on=True, stop_seconds=60.0)
+    crash_before_unsuspend(cluster)
+    cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), within=120, step=0.2)
+    cluster.kill()
+    (job,) = cluster.jobs()
+    shutdown_record = ShutdownRecord().serialize()
+    body = {"metadata": {"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: shutdown_record}}}
+    cluster.client.patch(Node, "m", "lab", MergePatch(body))
+    cluster.start()
+    cluster.until("command sent", lambda: cluster.commands() == ["off"], step=0.2)
+    record = ShutdownRecord.read(cluster.slot())
+    assert (record.job_name, record.counted_job, record.in_progress) == (job.name, job.name, True)
+
+
+def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
+    cluster.machine(stop_seconds=60.0)
+    claim = cluster.ready()
+    cluster.script("off", "m", seconds=40.0)
+    cluster.delete_claim(claim)
+    cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
+    (job,) = [job for job in cluster.jobs() if not job.finished]
+    raw = cluster.raw("batch", "jobs", job.name)
+    metadata = {"name": "m-shutdown-7", "labels": raw["metadata"]["labels"]}
+    template = {"metadata": {}, "spec": raw["spec"]["template"]["spec"]}
+    spec = {"suspend": True, "backoffLimit": 0, "template": template}
+    cluster.client.create_json(Job, {"metadata": metadata, "spec": spec}, "lab")
+    cluster.run(5)
+    assert [entry.name for entry in cluster.jobs() if not entry.finished] == [job.name]
+    shutdown_record = ShutdownRecord.read(cluster.slot())
+    assert (shutdown_record.job_name, shutdown_record.in_progress) == (job.name, True)
+    assert not cluster.increase()
+
+
+def test_unsuspend_stores_token_in_immutable_pod_template(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    (job,) = [job for job in cluster.jobs() if "startup" in job.name]
+    token = job.spec.template["metadata"]["annotations"][names.ANNOTATION_RELEASED]
+    lease, transitions, requester = token.split("/")
+    assert (lease, int(transitions), requester) == ("lease-of-the-pool", 1, claim.uid)
+    path = "/spec/template/metadata/annotations/" + names.ANNOTATION_RELEASED.replace("/", "~1")
+    with pytest.raises(Exception, match="immutable"):
+        cluster.client.patch(Job, job.name, "lab", JsonPatch([{"op": "remove", "path": path}]))
+
+
+@pytest.mark.parametrize(
+    ("meddling", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
+)
+def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(cluster, meddling, commands):
+    cluster.machine()
+    crash_before_unsuspend(cluster)
+    claim = cluster.claim()
+    cluster.run(2)
+    (job,) = cluster.jobs()
+    cluster.delete_claim(claim)
+    cluster.restart()
+    actions = {
+        "none": lambda: None,
+        "annotate": lambda: cluster.annotate(job, {"example.com/seen": "true"}),
+        "unsuspend": lambda: suspend_jobs(cluster, value=False),
+        "delete": lambda: delete_jobs(cluster),
+    }
+    RequestHook(
+        cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, action=actions[meddling]
+    )
+    cluster.run(10)
+    assert cluster.get(Job, job.name) is None
+    assert cluster.commands() == commands
+
+
+def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_the_claim(cluster):
+    cluster.machine()
+    cluster.script("on", "m", seconds=15.0)
+    claim = cluster.claim()
+    cluster.run(3)
+    suspend_jobs(cluster)
+    cluster.run(2)
+    assert (cluster.jobs(), cluster.commands()) == ([], ["on"])
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobSuspended"
+    assert cluster.reasons(claim.name).count("JobSuspended") == 1
+
+
+@pytest.mark.parametrize(("finished", "commands"), [(False, []), (True, ["on"])])
+def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finished(cluster, finished, commands):
+    cluster.machine()
+    cluster.machine("other", declare=False)
+    cluster.kill()
+    cluster.create_manual_claim("c")
+    pod = {
+        "restartPolicy": "Never",
+        "nodeName": "host",
+        "containers": [{"name": "c", "image": "i", "command": ["off", "other"]}],
+    }
+    spec = {"suspend": not finished, "template": {"spec": pod}}
+    cluster.script("off", "other", sends=0)
+    foreign = cluster.client.create_json(Job, {"metadata": {"name": "c-startup"}, "spec": spec}, "lab")
+    cluster.run(5)
+    cluster.start()
+    cluster.run(20)
+    assert (cluster.commands(), cluster.get(Job, "c-startup").uid != foreign.uid) == (commands, finished)
+
+
+def test_pod_of_a_deleted_shutdown_job_is_stopped_within_a_second(cluster):
+    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0, stop_seconds=200.0)))
+    cluster.script("off", "m", hangs=True)
+    cluster.until("running", lambda: is_job_running(cluster, "off"), within=60)
+    (job,) = (job for job in cluster.jobs() if not job.finished)
+    cluster.client.delete(Job, job.name, "lab", propagation="Orphan")
+    assert cluster.until("stopped", lambda: all(pod.ended for pod in cluster.pods()), within=10, step=0.5) == 1
+    cluster.run(3)
+    assert cluster.condition(cluster.slot(), "JobLost").reason == "JobVanished"

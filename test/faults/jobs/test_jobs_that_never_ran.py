@@ -1,0 +1,175 @@
+"""A Job whose container never ran sent no power command.
+
+Such a startup Job needs no shutdown, and such a shutdown Job is no evidence that the machine is off.
+"""
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.kubelet.runtime import NotReadyYetError
+
+pytestmark = pytest.mark.faults
+
+
+def find_job_pod(cluster, kind):
+    return next((pod for pod in cluster.pods() if kind in pod.name), None)
+
+
+def commands_and_shutdown_jobs(cluster):
+    job_names = [write.name for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    return job_commands(cluster), [name for name in job_names if "shutdown" in name]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
+def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=500)
+    assert cluster.reason(claim) == "StartupJobTimeout"
+    assert "no container of it ever ran" in cluster.refetch(claim).status.message
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
+    cluster.run(300)
+    assert commands_and_shutdown_jobs(cluster) == ([], [])
+    assert cluster.target() == 0
+    cluster.script("on", "m")
+    assert cluster.ready()
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("after", [10, 30, 150])
+def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster, after):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.run(after)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
+    cluster.run(300)
+    assert commands_and_shutdown_jobs(cluster) == ([], [])
+    assert is_off_and_idle(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-77")
+def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.run(60)
+    cluster.kill()
+    cluster.run(300)
+    cluster.start()
+    cluster.until("finalizer removed", lambda: not any(entry.committed for entry in cluster.claims()), within=600)
+    assert cluster.reason(claim) == "StartupJobTimeout"
+    assert job_commands(cluster) == ["off"]
+
+
+def test_startup_script_that_ran_and_failed_needs_shutdown(cluster):
+    cluster.machine()
+    cluster.script("on", "m", code=1)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=100)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("after", [0, 0.2, 0.5, 1, 2, 3])
+def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, after):
+    cluster.machine()
+    cluster.script("on", "m", seconds=60)
+    claim = cluster.claim()
+    cluster.until("the startup pod exists", lambda: find_job_pod(cluster, "startup") is not None, within=30, step=0.1)
+    cluster.run(after)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
+    assert cluster.power() == "off"
+    assert job_commands(cluster) in ([], ["off"], ["on", "off"])
+
+
+@pytest.mark.slow
+def test_force_deleted_running_pod_counts_as_having_run(cluster):
+    cluster.machine()
+    cluster.script("on", "m", hangs=True)
+    claim = cluster.claim()
+    cluster.until("it runs", lambda: "on" in job_commands(cluster), within=60)
+    cluster.run(5)
+    cluster.client.delete(Pod, find_job_pod(cluster, "startup").name, "lab", grace_period=0)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-77")
+def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
+    """The node that runs the Job is unreachable, so the pod's status may be out of date."""
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.run(40)
+    unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
+    cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
+    assert job_commands(cluster) == ["off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-169")
+def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
+    """The heartbeat has stopped, but a shutdown Job that never ran cannot confirm the power-off."""
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", image_missing=True)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(100)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=2400)
+    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "no power-off command was sent"
+
+
+def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown(cluster):
+    cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 30}})
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    assert cluster.until("reported", lambda: "JobCannotStart" in cluster.reasons(), within=30) == 2
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
+    assert cluster.refetch(claim).status.message == (
+        f"Job {claim.name}-startup: ImagePullBackOff: no such image; "
+        "Job was active longer than specified deadline; no container of it ever ran"
+    )
+    assert commands_and_shutdown_jobs(cluster) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("waiting", "host", "seconds", "shutdowns"),
+    [
+        ("ImagePullBackOff", "ready", 5, 0),
+        ("ImagePullBackOff", "unreachable", 5, 1),
+        ("ContainerCreating", "ready", 5, 1),
+        ("ContainerCreating", "ready", 25, 0),
+        ("ContainerCreating", "cordoned", 5, 0),
+    ],
+)
+def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, waiting, host, seconds, shutdowns):
+    cluster.machine()
+    cluster.script("on", "m", trouble=NotReadyYetError("not yet", waiting=waiting))
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": host == "cordoned"}}))
+    claim = cluster.claim()
+    cluster.run(seconds)
+    (event,) = (entry for entry in cluster.reported if entry.reason == "JobCannotStart" and entry.name == "m")
+    assert ("Unschedulable" if host == "cordoned" else ": not yet") in event.message
+    if host == "unreachable":
+        unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
+        cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
+    cluster.delete_claim(claim)
+    cluster.run(30)
+    assert len(commands_and_shutdown_jobs(cluster)[1]) == shutdowns
+    assert shutdowns or cluster.phase(claim) == "gone"

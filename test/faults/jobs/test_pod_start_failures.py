@@ -1,0 +1,128 @@
+"""The reason why a Job's pod cannot start or fails appears in statuses, events and `explain`."""
+
+import pytest
+from virtual.queries import job_commands
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.explain import explain_slot
+from kube_sandbox.kubelet.runtime import NotReadyYetError, StartError
+
+pytestmark = pytest.mark.faults
+
+
+def start_job(cluster, command, **script):
+    cluster.machine()
+    cluster.script(command, "m", **script)
+    claim = cluster.claim() if command == "on" else cluster.ready()
+    if command == "off":
+        cluster.delete_claim(claim)
+    kind = "startup" if command == "on" else "shutdown"
+    cluster.until("it has a pod", lambda: any(kind in pod.name for pod in cluster.pods()))
+    return claim
+
+
+def explain_output(cluster):
+    heartbeat = HeartbeatTracker(cluster.client, cluster.clock, 40)
+    snapshot = UncachedSnapshotReader(
+        cluster.client, heartbeat, cluster.clock, 60, MachineIdentifier.from_lists([], [])
+    ).read("lab", "m")
+    return "\n".join(line.text for line in explain_slot(snapshot, Settings()))
+
+
+def places_missing(message, cluster, claim):
+    places = {
+        "claim": cluster.refetch(claim).status,
+        "slot": cluster.slot().status,
+        "explain": explain_output(cluster),
+        "event": [entry.message for entry in cluster.reported],
+    }
+    return [place for place, content in places.items() if message not in str(content)]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-2")
+@pytest.mark.parametrize(
+    ("command", "waiting", "reason"),
+    [
+        ("on", "ImagePullBackOff", "ImagePullBackOff"),
+        ("on", "CreateContainerConfigError", "CreateContainerConfigError"),
+        ("on", "ContainerCreating", "FailedMount"),
+        ("off", "CreateContainerError", "CreateContainerError"),
+    ],
+)
+def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster, command, waiting, reason):
+    claim = start_job(cluster, command, trouble=NotReadyYetError("it is not there", waiting=waiting))
+    message = f"{reason}: it is not there"
+    cluster.run(8)
+    assert places_missing(message, cluster, claim) == []
+    assert "): cannot start" in explain_output(cluster)
+
+    since = cluster.plane.server.store.revision
+    cluster.run(100)
+    assert cluster.refetch(claim).run_for
+    assert not [
+        item for item in cluster.writes(since) if item.name in {"m", claim.name} and item.subresource == "status"
+    ]
+
+    cluster.until("JobFailed is set", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=300, step=5)
+    assert message in cluster.condition(cluster.slot(), "JobFailed").message
+    assert command not in job_commands(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-3")
+@pytest.mark.parametrize("command", ["on", "off"])
+def test_invalid_command_is_reported_with_container_runtime_error(cluster, command):
+    claim = start_job(cluster, command, trouble=StartError("ipmitol: no such program"))
+    cluster.run(8)
+    assert places_missing("StartError (exit code 128): ipmitol: no such program", cluster, claim) == []
+    cluster.script(command, "m")
+    cluster.until("it is off", lambda: not any(item.committed for item in cluster.claims()), step=5)
+    cluster.ready()
+    assert cluster.condition(cluster.slot(), "JobFailed") is None
+
+
+@pytest.mark.requirement("FIELD-2")
+def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
+    cluster.machine()
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
+    claim = cluster.claim()
+    cluster.run(10)
+    assert places_missing("Unschedulable: 0/", cluster, claim) == []
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert not any(cluster.condition(item, "Waiting") for item in (cluster.slot(), cluster.refetch(claim)))
+
+
+@pytest.mark.parametrize(
+    ("trouble", "state"),
+    [(NotReadyYetError("not there", waiting="ImagePullBackOff"), "cannot start"), (StartError("not there"), "failed")],
+)
+def test_reclaim_job_reports_why_its_pod_does_not_start(cluster, trouble, state):
+    cluster.script("leave", "m", trouble=trouble)
+    leave = {"image": "power", "command": ["leave", "m"], "timeoutSeconds": 30}
+    cluster.ready(cluster.machine(slot={"reclaimPodSpec": leave}))
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
+    cluster.run(20)
+    assert f"(reclaim): {state}" in explain_output(cluster)
+    assert ": not there" in explain_output(cluster)
+    assert ("JobCannotStart" in cluster.reasons("m")) == (state == "cannot start")
+    cluster.run(250)
+    cluster.restart()
+    cluster.run(5)
+    assert ": not there), and so did 2 before it" in explain_output(cluster)
+
+
+@pytest.mark.slow
+def test_shutdown_job_timed_out_by_operator_keeps_pod_failure_reason(cluster):
+    start_job(cluster, "off", image_missing=True)
+    (job,) = (job for job in cluster.jobs() if not job.finished)
+    cluster.client.patch(Job, job.name, "lab", MergePatch({"spec": {"activeDeadlineSeconds": 9000}}))
+    cluster.until("JobFailed is set", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=400, step=5)
+    assert "ImagePullBackOff" in cluster.condition(cluster.slot(), "JobFailed").message

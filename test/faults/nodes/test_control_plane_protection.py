@@ -1,0 +1,82 @@
+"""Control plane and datastore nodes of every common distribution are protected. Runs on virtual time."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.install.pool import generate_pool
+from homelab_autoscaler.reclaim.eject import ReclaimProtection
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+def label(key, value):
+    return {"metadata": {"labels": {key: value}}}
+
+
+ADMIN_ONLY = {
+    "kubeadm, Talos": label("node-role.kubernetes.io/control-plane", ""),
+    "OpenShift": label("node-role.kubernetes.io/master", ""),
+    "OpenShift arbiter": label("node-role.kubernetes.io/arbiter", ""),
+    "k3s etcd only": label("node-role.kubernetes.io/etcd", "true"),
+    "RKE1": label("node-role.kubernetes.io/controlplane", "true"),
+}
+KUBELET_WRITABLE = {
+    "MicroK8s": label("node.kubernetes.io/microk8s-controlplane", "microk8s-controlplane"),
+    "k0s": label("node.k0sproject.io/role", "control-plane"),
+    "Canonical Kubernetes": label("k8sd.io/role", "control-plane"),
+    "k3s member": {"metadata": {"annotations": {"etcd.k3s.cattle.io/node-name": "m-1a2b3c4d"}}},
+    "RKE2 member": {"metadata": {"annotations": {"etcd.rke2.cattle.io/node-name": "m-1a2b3c4d"}}},
+    "taint only": {"spec": {"taints": [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]}},
+}
+WORKERS = {
+    "worker role": label("node-role.kubernetes.io/worker", "true"),
+    "MicroK8s worker": label("node.kubernetes.io/microk8s-worker", "microk8s-worker"),
+    "Canonical Kubernetes worker": label("k8sd.io/role", "worker"),
+}
+MARKERS = ADMIN_ONLY | KUBELET_WRITABLE | WORKERS
+
+
+@pytest.mark.parametrize("name", MARKERS)
+def test_only_workers_get_a_slot_and_only_admin_markers_block_a_reclaim(name):
+    body = MARKERS[name]
+    node = CoreNode.from_json({**body, "metadata": {"name": "n", **body.get("metadata", {})}})
+    pool = generate_pool([node], [], frozenset(), "pool", NAMESPACE, "redfish")
+    assert bool(pool.objects) == (name in WORKERS)
+    assert bool(ReclaimProtection().protection_reason(node)) == (name in ADMIN_ONLY)
+
+
+def ready_claim_with_marker(cluster, name):
+    cluster.machine(boot_seconds=10, slot={"killIfCommands": ["steam"]})
+    claim = cluster.ready()
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(MARKERS[name]))
+    return claim
+
+
+@pytest.mark.parametrize("name", ["k3s etcd only", "MicroK8s", "RKE2 member"])
+def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster, name):
+    claim = ready_claim_with_marker(cluster, name)
+    uid = cluster.node().uid
+    cluster.delete_claim(claim)
+    cluster.run(120)
+    assert job_commands(cluster) == ["on"]
+    assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED).status == "True"
+
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"allowControlPlane": True}}))
+    cluster.until("off", lambda: cluster.slot().status.phase == "off", step=5)
+    cluster.ready()
+    assert job_commands(cluster) == ["on", "off", "on"]
+    assert cluster.node().uid == uid
+
+
+def test_marker_that_a_kubelet_can_write_does_not_block_a_reclaim(cluster):
+    ready_claim_with_marker(cluster, "MicroK8s")
+    cluster.pod("guest")
+    cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
+    cluster.until("reclaimed", lambda: cluster.slot().status.phase == "reclaimed", within=60)
+    cluster.until("evicted", lambda: "guest" not in {pod.name for pod in cluster.pods()}, within=120)
+    assert cluster.power() == "up"

@@ -1,0 +1,232 @@
+"""Reused node names, and foreign or duplicate provider IDs.
+
+Reproduces bug reports of other projects. See "provider-id" and "node-identity" in docs/field-reports.md.
+"""
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
+from homelab_autoscaler.provider.state.pool import NodeRef
+from homelab_autoscaler.runtime import MergePatch
+from homelab_simulation.machines.spec import Behaviour, MachineSpec
+from kube_sandbox.kubelet.node_agent import NodeSpec
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-210", "FIELD-21")
+@pytest.mark.parametrize("adopt", [False, True])
+def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, adopt):
+    cluster.group(adoptRunningMachines=adopt)
+    cluster.machine(on=True, declare=False)
+    cluster.until("it joins", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    cluster.run(30)
+    assert cluster.commands() == []
+    cluster.run(600)
+    if adopt:
+        assert [(str(claim.spec.call), str(claim.phase)) for claim in cluster.claims()] == [("Adopt", "ready")]
+        assert cluster.target() == 1
+        assert cluster.commands() == []
+    else:
+        assert cluster.commands() == ["off"]
+        assert cluster.power() == "off"
+        assert cluster.slot().status.phase == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-90", "FIELD-16")
+@pytest.mark.parametrize("foreign", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
+def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster, foreign):
+    cluster.machine()
+    cluster.run(1)
+    pool, _ = cluster.provider()
+    assert pool.group_of(NodeRef("stranger", foreign)) is None
+    assert cluster.increase()
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-14")
+def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
+    cluster.machine("a", provider_id="k3s://node-a")
+    cluster.machine("b")
+    cluster.ready("a")
+    cluster.ready("b")
+    pool, _ = cluster.provider()
+    view = pool.view("pool")
+    ids = sorted(instance.id for instance in view.instances)
+    assert ids == sorted(cluster.node(name).spec.provider_id for name in "ab")
+    assert len(set(ids)) == view.target == 2
+    assert all(pool.group_of(NodeRef(item, item)) is not None for item in ids)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-66", "FIELD-98")
+def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
+    cluster.machine(join_refused=True)
+    cluster.run_autoscaler(1, 1500)
+    assert cluster.commands() == ["on", "off"] * 3
+    failed = [claim for claim in cluster.claims() if str(claim.phase) == "failed"]
+    assert all("did not register" in claim.status.message for claim in failed)
+    assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-99")
+def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().changed({"boot_seconds": 1.0}), initially_on=True)
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(twin) and None)
+    cluster.run(60)
+    cluster.delete_claim(claim)
+    cluster.run(1500)
+    assert cluster.power() == "off"
+    assert cluster.refetch(claim).committed, "the node is still Ready, so a user must intervene"
+    assert "3 shutdown Jobs" in cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).message
+    assert cluster.commands().count("off") == 3
+    assert cluster.node() is not None
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-64", "FIELD-100")
+@pytest.mark.parametrize("kept", [False, True])
+def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, kept):
+    cluster.group(deleteNodeObjects=not kept)
+    cluster.machine()
+    first = cluster.ready()
+    earlier = cluster.node().spec.provider_id
+    cluster.delete_claim(first)
+    cluster.until("gone", lambda: cluster.phase(first) == "gone")
+    second = cluster.ready()
+    present = cluster.node().spec.provider_id
+    assert (present == earlier) is kept
+    pool, scaler = cluster.provider()
+    assert [instance.id for instance in pool.view("pool").instances] == [present]
+    ended = scaler.delete("pool", [NodeRef("node-m", present)])
+    assert [claim.uid for claim in ended] == [second.uid]
+    cluster.until("gone", lambda: cluster.phase(second) == "gone")
+    assert cluster.commands() == ["on", "off"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-103")
+def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
+    cluster.machine()
+    old = cluster.ready()
+    cluster.run(2)
+    new = cluster.create_manual_claim("by-hand")
+    cluster.until("ready", lambda: cluster.phase(new) == "ready")
+    assert cluster.reason(old) == "Superseded"
+    cluster.delete_claim(old)
+    cluster.run(7200)
+    assert cluster.phase(old) == "gone"
+    assert cluster.phase(new) == "ready"
+    assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-183", "FIELD-106")
+@pytest.mark.parametrize("what", ["scale-down", "slot"])
+def test_node_is_deleted_only_after_machine_is_off(cluster, what):
+    """Deleting a Node deletes its pods. If the machine were still on, a stateful pod could run twice."""
+    cluster.machine(stop_seconds=30)
+    claim = cluster.ready()
+    cluster.pod("db-0")
+    gone = []
+
+    def listen(change):
+        if change.type == "DELETED" and change.stored.key.name == "node-m" and change.collection == "/nodes":
+            gone.append(cluster.power())
+
+    cluster.plane.server.store.listeners.append(listen)
+    if what == "slot":
+        cluster.client.delete(Node, "m", "lab")
+    else:
+        cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.run(60)
+    assert gone == ["off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-102", "FIELD-107")
+def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.client.delete(CoreNode, "node-m")
+    cluster.run(300)
+    assert cluster.phase(claim) == "ready"
+    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.until("it registers again", lambda: cluster.node() is not None)
+    cluster.run(1800)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "ready"
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+def test_claim_recreated_with_same_name_keeps_machine_on(cluster):
+    cluster.machine()
+    first = cluster.create_manual_claim("mine")
+    cluster.until("ready", lambda: cluster.phase(first) == "ready")
+    cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(NodeClaim, "mine", "lab")
+    second = cluster.create_manual_claim("mine")
+    cluster.until("ready", lambda: cluster.phase(second) == "ready", within=900)
+    assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
+
+
+def _shared_id_condition(cluster, name):
+    return cluster.condition(cluster.slot(name), SlotCondition.SHARED_PROVIDER_ID)
+
+
+@pytest.mark.requirement("FIELD-19")
+def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cluster):
+    for name in ("a", "b"):
+        cluster.machine(name, provider_id="vsphere://")
+        cluster.ready(name)
+    cluster.run(5)
+    for name, other in (("a", "node-b"), ("b", "node-a")):
+        condition = _shared_id_condition(cluster, name)
+
+        assert "vsphere://" in condition.message
+        assert other in condition.message
+    pool, _ = cluster.provider()
+    shared, placeholder = sorted((item.id for item in pool.view("pool").instances), key=len)
+    assert shared == "vsphere://"
+    assert [pool.group_of(NodeRef(f"node-{name}", "vsphere://")).id for name in "ab"] == ["pool", "pool"]
+    messages = []
+    for _ in range(180):  # For 30 minutes, the autoscaler tries to delete the instance because no Node has its ID.
+        cluster.run(10)
+        ref = NodeRef(placeholder, placeholder, {names.ANNOTATION_FAKE_NODE_REASON: "unregistered"})
+        assert cluster.provider()[1].delete("pool", [ref], warn=messages.append) == []
+    assert len(messages) == 180
+    assert "which node node-a has too" in messages[0]
+    assert cluster.target() == 2
+    assert [cluster.commands(name) for name in "ab"] == [["on"], ["on"]]
+    assert [cluster.slot(name).status.phase for name in "ab"] == ["ready", "ready"]
+
+
+def test_scale_down_uses_node_name_when_provider_ids_are_duplicated(cluster):
+    claims = {}
+    for name in ("a", "b"):
+        cluster.machine(name, provider_id="vsphere://")
+        claims[name] = cluster.ready(name)
+    ended = cluster.provider()[1].delete("pool", [NodeRef("node-b", "vsphere://")])
+    assert [claim.uid for claim in ended] == [claims["b"].uid]
+    cluster.until("gone", lambda: cluster.phase(claims["b"]) == "gone")
+    assert [cluster.commands(name) for name in "ab"] == [["on"], ["on", "off"]]
+    cluster.run(5)
+    assert _shared_id_condition(cluster, "a") is None, "the provider ID is unique now"
+
+
+def test_unique_provider_ids_set_no_condition(cluster):
+    cluster.machine("a", provider_id="k3s://a")
+    cluster.ready("a")
+    cluster.machine("b", provider_id="k3s://b")
+    cluster.ready("b")
+    assert [_shared_id_condition(cluster, name) for name in "ab"] == [None, None]

@@ -1,0 +1,69 @@
+"""The `scale-down-disabled` annotation is set only on nodes requested by a user or a schedule.
+
+The machine suspends instead of powering off, so its Node and annotations outlive each claim. Runs on virtual time.
+"""
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+DISABLED, OURS = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
+
+
+@pytest.fixture
+def suspending_cluster(cluster):
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine(boot_seconds=5, stop_seconds=3, suspends=True)
+    return cluster
+
+
+def scale_down_annotations(cluster):
+    return {key for key in cluster.node().metadata.annotations if key in {DISABLED, OURS}}
+
+
+def annotations_during_claim(cluster, call):
+    """Create and delete a claim. Return the scale-down annotations that were set while it was ready."""
+    claim = cluster.ready(call=call)
+    found = scale_down_annotations(cluster)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-223")
+@pytest.mark.parametrize("call", [Call.MANUAL, Call.SCHEDULE])
+def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster, call):
+    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, OURS}
+    assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
+    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, OURS}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-223")
+def test_annotation_set_by_user_is_kept(suspending_cluster):
+    assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
+    user_patch = MergePatch({"metadata": {"annotations": {DISABLED: "true"}}})
+    suspending_cluster.client.patch(CoreNode, "node-m", None, user_patch)
+    assert annotations_during_claim(suspending_cluster, Call.MANUAL) == {DISABLED}
+    assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == {DISABLED}
+
+
+@pytest.mark.requirement("SCHEDULE-25")
+def test_schedule_disables_scale_down_for_autoscaler_claim(suspending_cluster):
+    suspending_cluster.ready(call=Call.INCREASE_SIZE)
+    assert scale_down_annotations(suspending_cluster) == set()
+    suspending_cluster.schedule(schedule={"windows": [{"from": "00:00", "to": "24:00"}]})
+    suspending_cluster.until(
+        "scale-down disabled", lambda: scale_down_annotations(suspending_cluster) == {DISABLED, OURS}, within=10
+    )
+    suspending_cluster.client.delete(ScheduledMachine, "hours", "lab")
+    suspending_cluster.until(
+        "scale-down enabled", lambda: scale_down_annotations(suspending_cluster) == set(), within=10
+    )

@@ -1,0 +1,143 @@
+"""Node objects whose deletion is blocked by another controller's finalizer."""
+
+import pytest
+
+from homelab_api.core import CoreNode
+from homelab_autoscaler.runtime import MergePatch
+
+FOREIGN_FINALIZER = "example.com/disks"
+
+
+def set_node_finalizers(cluster, *finalizers, machine="m"):
+    patch = MergePatch({"metadata": {"finalizers": list(finalizers) or None}})
+    cluster.client.patch(CoreNode, f"node-{machine}", None, patch)
+
+
+def usable_condition(cluster):
+    return next(entry for entry in cluster.slot().status.conditions if entry.type == "Usable")
+
+
+def leave_terminating_node(cluster):
+    """Boot and shut down a machine so that its Node object is left terminating."""
+    cluster.machine()
+    claim = cluster.ready()
+    set_node_finalizers(cluster, FOREIGN_FINALIZER)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.run(300)
+    assert cluster.node().deleting
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-105")
+def test_startup_waits_until_terminating_node_is_gone(cluster):
+    leave_terminating_node(cluster)
+    claim = cluster.claim()
+    cluster.run(400)
+    assert cluster.phase(claim) == "pending"
+    assert not cluster.refetch(claim).committed
+    assert cluster.commands() == ["on", "off"]
+    assert (usable_condition(cluster).status, usable_condition(cluster).reason) == ("False", "NodeBeingDeleted")
+    assert FOREIGN_FINALIZER in usable_condition(cluster).message
+    assert "StaleNodeDeleted" not in cluster.reasons("m")
+    messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleUpDeferred"]
+    assert messages
+    assert all(FOREIGN_FINALIZER in message for message in messages)
+    set_node_finalizers(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
+    assert not cluster.node().deleting
+    cluster.run(1800)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.commands() == ["on", "off", "on"]
+
+
+@pytest.mark.slow
+def test_waiting_for_terminating_node_causes_no_writes(cluster):
+    leave_terminating_node(cluster)
+    cluster.run(600)
+    before = len(cluster.writes())
+    cluster.run(1200)
+    operator_writes = [w for w in cluster.writes()[before:] if w.user == "system:serviceaccount:homelab:manager"]
+    assert operator_writes == []
+
+
+@pytest.mark.requirement("STATE-48")
+def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer(cluster):
+    leave_terminating_node(cluster)
+    claim = cluster.claim()
+    cluster.until("it ends", lambda: cluster.phase(claim) == "failed", within=1200)
+    assert cluster.reason(claim) == "DeadlineExceeded"
+    assert FOREIGN_FINALIZER in cluster.refetch(claim).status.message
+    assert cluster.commands() == ["on", "off"]
+    cluster.delete_claim(claim)
+    cluster.run(120)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
+    """After a power loss, the Node object stays until the next startup deletes it."""
+    cluster.machine()
+    first = cluster.ready()
+    set_node_finalizers(cluster, FOREIGN_FINALIZER)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("over", lambda: cluster.phase(first) == "failed", within=3600)
+    cluster.run(300)
+    second = cluster.claim()
+    cluster.until("node is terminating", lambda: cluster.node().deleting, within=120)
+    assert any(entry.reason == "NodeDeletionWaits" and FOREIGN_FINALIZER in entry.message for entry in cluster.reported)
+    assert "StaleNodeDeleted" not in cluster.reasons()
+    set_node_finalizers(cluster)
+    cluster.until("ready", lambda: cluster.phase(second) == "ready", within=300)
+    assert cluster.commands()[-1] == "on"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ends", ["goes and comes back", "stays"])
+def test_claim_does_not_become_ready_while_node_is_terminating(cluster, ends):
+    cluster.machine(boot_seconds=20)
+    claim = cluster.claim()
+    cluster.until("it registers", cluster.node)
+    set_node_finalizers(cluster, FOREIGN_FINALIZER)
+    cluster.client.delete(CoreNode, "node-m")
+    cluster.run(20)
+    assert cluster.phase(claim) == "booting"
+    assert usable_condition(cluster).reason == "NodeBeingDeleted"
+    if ends == "stays":
+        cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
+        assert cluster.reason(claim) == "ReadinessGateTimeout"
+        assert FOREIGN_FINALIZER in cluster.refetch(claim).status.message
+        cluster.until("off", lambda: cluster.power() == "off", within=900)
+        return
+    set_node_finalizers(cluster)
+    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
+    assert not cluster.node().deleting
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-48")
+def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    set_node_finalizers(cluster, FOREIGN_FINALIZER)
+    cluster.client.delete(CoreNode, "node-m")
+    cluster.run(3600)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "booting"
+    assert usable_condition(cluster).reason == "NodeBeingDeleted"
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.power() == "off"
+
+
+@pytest.mark.requirement("FIELD-109")
+def test_slot_with_terminating_node_is_chosen_last_for_scale_up(cluster):
+    leave_terminating_node(cluster)
+    cluster.machine("z", slot={"pricing": {"hourlyRate": "9"}})
+    cluster.run(5)
+    for chosen in ("z", "m"):
+        assert cluster.increase()
+        assert chosen in [claim.slot_name for claim in cluster.claims() if claim.active]
+    assert not cluster.increase()

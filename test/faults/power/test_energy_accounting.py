@@ -1,0 +1,247 @@
+"""Recorded energy matches what the machine really did, including across crashes and downtime."""
+
+import pytest
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.monitoring.energy import energy_families
+from homelab_autoscaler.runtime import TransportError
+from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_energy
+
+pytestmark = pytest.mark.faults
+
+WATTS = {"watts": {"idle": 100, "standby": 4}}
+_PLUG = {"plug": {"kind": "shelly", "address": "http://plug", "cutRunning": True}}
+METERED_SLOT = {
+    "startupPodSpec": None,
+    "shutdownPodSpec": None,
+    "power": {"startup": _PLUG, "shutdown": _PLUG},
+    **WATTS,
+}
+
+
+def energy(cluster):
+    return slot_energy(cluster.slot(), cluster.get(Group, "pool"), cluster.time.now())
+
+
+def seconds_by_state(cluster):
+    """Return this month's seconds on, seconds off (derived from the energy saved) and seconds unknown."""
+    used = energy(cluster).periods[EnergyPeriod.MONTH]
+    return round(used.on_hours * 3600), round(used.saved_kwh * 3.6e6 / 96), round(used.unknown_hours * 3600)
+
+
+def scrape(cluster):
+    leadership_period = cluster.operator.leadership.since, cluster.time.now()
+    return {
+        " ".join(
+            [sample.name.removeprefix("homelab_autoscaler_slot_"), *list(sample.labels.values())[2:]]
+        ): sample.value
+        for family in energy_families(
+            [(("pool", "m"), cluster.slot())], [cluster.get(Group, "pool")], leadership_period
+        )
+        for sample in family.samples
+    }
+
+
+def set_meter_readings(cluster, first, last):
+    for action, total in (("on", first), ("off", last)):
+        cluster.script(action, "m", says=f"{action}: switched" + ("" if total is None else f" [meter {total:.3f} Wh]"))
+
+
+def run_power_cycle(cluster, each_step=lambda: None):
+    """Run one claim from start to end. Return the seconds from the power-on request until the slot is off."""
+    claim = cluster.claim()
+    cluster.until("ready", lambda: each_step() or cluster.phase(claim) == "ready", step=2)
+    requested_at = cluster.refetch(claim).status.power_requested_at
+    cluster.run(200)
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: each_step() or is_off_and_idle(cluster), step=2)
+    return (cluster.slot().status.last_transition_time - requested_at).total_seconds()
+
+
+@pytest.mark.parametrize(
+    ("slot", "totals", "measured"),
+    [
+        (WATTS, None, None),
+        (METERED_SLOT, (500, 501), 3600),
+        (METERED_SLOT, (500, 2), 7200),
+        (METERED_SLOT, (500, None), None),
+        (METERED_SLOT, (None, 501), None),
+    ],
+    ids=["declared", "metered", "meter went back", "no last reading", "no first reading"],
+)
+def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decrease(cluster, slot, totals, measured):
+    cluster.group(energy={"pricePerKWh": "0.36", "currency": "EUR"})
+    cluster.machine(slot=slot)
+    if totals:
+        set_meter_readings(cluster, *totals)
+    cluster.run(60)
+    samples = []
+    actual_seconds = run_power_cycle(
+        cluster, lambda: samples.append({**scrape(cluster), "kwh_total": energy(cluster).kwh_total})
+    )
+    on, saved, unknown = seconds_by_state(cluster)
+    assert (on, on + saved, unknown) == pytest.approx((actual_seconds, cluster.seconds, 0), abs=1)
+    joules, used = measured or on * 100, energy(cluster).periods[EnergyPeriod.MONTH]
+    assert used.kwh * 3.6e6 == pytest.approx(joules + saved * 4)
+    assert (used.source, used.cost) == ("mixed" if measured else "declared", pytest.approx(used.kwh * 0.36))
+    claim_energy = cluster.slot().status.last_claim.energy
+    assert (claim_energy.on_seconds, claim_energy.joules, claim_energy.source) == (
+        on,
+        joules,
+        "measured" if measured else "declared",
+    )
+
+    for name in (name for name in samples[-1] if "total" in name):
+        assert [row[name] for row in samples] == sorted(row[name] for row in samples), name
+    last = scrape(cluster)
+    assert (last["on_seconds_total"], last["power_watts declared"]) == (on, 4)
+    assert last.get("energy_joules_total measured", 0) == (measured or 0)
+    assert last["cost_total EUR"] == pytest.approx(used.cost, abs=1e-5)
+    changes = [
+        {key for key, value in write.after["status"].items() if write.before.get("status", {}).get(key) != value}
+        for write in cluster.writes()
+        if write.name == "m" and write.subresource == "status"
+    ]
+    energy_writes = [changed for changed in changes if "energy" in changed]
+    assert energy_writes
+    assert [changed for changed in energy_writes if not changed & {"phase", "powerState"}] == []
+    cluster.restart()
+    assert scrape(cluster)["on_seconds_total"] == 0
+
+
+def _lose_reply():
+    raise TransportError("the reply was lost")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "fault",
+    [{"kills": True, "before": True}, {"kills": True}, {"does": _lose_reply}],
+    ids=["before", "after", "lost reply"],
+)
+def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster, fault):
+    cluster.machine(slot=METERED_SLOT, boot_seconds=20)
+    cluster.run(10)
+
+    handled = set()
+
+    def restart_if_crashed():
+        if injection.triggered and "kills" in fault and injection not in handled:
+            handled.add(injection)
+            cluster.restart()
+
+    actual_seconds = 0
+    # The five energy writes: booting, first meter reading, off, claim finished, claim recorded on the slot.
+    for number in range(5):
+        set_meter_readings(cluster, number * 10, number * 10 + 1)
+        due = iter([False] * number + [True])
+        injection = RequestHook(
+            cluster, lambda _method, _target, body, due=due: b'"energy"' in body and next(due), **fault
+        )
+        actual_seconds += run_power_cycle(cluster, restart_if_crashed)
+        assert injection.triggered
+        assert cluster.slot().status.last_claim.energy.joules == 3600
+    on, saved, _ = seconds_by_state(cluster)
+    assert on == pytest.approx(actual_seconds, abs=5)
+    assert on + saved == pytest.approx(cluster.seconds, abs=1)
+    assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * 3.6e6 == pytest.approx(5 * 3600 + saved * 4)
+
+
+def test_operator_downtime_stays_unknown_after_another_restart(cluster):
+    cluster.machine(slot=WATTS)
+    cluster.run(100)
+    for away in (600, 30):
+        cluster.kill()
+        stopped_at = cluster.time.now()
+        cluster.run(away)
+        cluster.start(vacant_since=stopped_at)
+        cluster.run(10)
+    assert seconds_by_state(cluster) == (0, 150, 600)
+    run_power_cycle(cluster)
+    assert seconds_by_state(cluster)[2] == 600
+
+
+def _reclaim_machine(cluster):
+    cluster.ready()
+    spec = {"slotRef": {"name": "m"}, "source": "Manual", "reason": "mine"}
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": spec}, "lab")
+    cluster.run(30)
+
+
+def _cancel_boot_that_never_joins(cluster):
+    cluster.set_behaviour("m", join_refused=True)
+    cluster.script("off", "m", sends=0, code=1)
+    claim = cluster.claim()
+    cluster.run(30)
+    cluster.delete_claim(claim)
+    return claim
+
+
+def _leave_shutdown_unconfirmed(cluster):
+    claim = _cancel_boot_that_never_joins(cluster)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
+
+
+def _abandon_machine(cluster):
+    claim = _cancel_boot_that_never_joins(cluster)
+    cluster.annotate(claim, {names.ANNOTATION_ABANDON: claim.uid})
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("story", [_reclaim_machine, _leave_shutdown_unconfirmed, _abandon_machine])
+def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluster, story):
+    cluster.machine(slot=WATTS)
+    story(cluster)
+    on, saved, unknown = seconds_by_state(cluster)
+    cluster.run(300)
+    assert seconds_by_state(cluster) == (on, saved, unknown + 300)
+    assert energy(cluster).watts_now is None
+    assert cluster.slot().status.last_claim.energy.on_seconds == pytest.approx(on, abs=2)
+
+
+def test_running_machine_is_counted_from_first_observation(cluster):
+    cluster.group(adoptRunningMachines=True)
+    cluster.machine(on=True, slot=WATTS, declare=False)
+    cluster.run(100)
+    cluster.client.create_json(Node, cluster.slot_body("m", **WATTS), "lab")
+    cluster.run(300)
+    assert seconds_by_state(cluster) == pytest.approx((300, 0, 0), abs=2)
+    so_far = claim_figures(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
+    assert (so_far.kwh * 3.6e6, so_far.cost) == (pytest.approx(30_000, rel=0.02), None)
+
+
+@pytest.mark.parametrize(("away", "group_age", "recorded"), [(119, 0, 0), (120, 0, 1), (200, 119, 0), (200, 120, 1)])
+def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime(cluster, away, group_age, recorded):
+    cluster.kill()
+    cluster.run(0.5)
+    stopped_at = cluster.time.now()
+    cluster.run(away - group_age)
+    if group_age:
+        cluster.group("new")
+        cluster.run(group_age)
+    cluster.start(vacant_since=stopped_at)
+    cluster.run(1)
+    absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
+    assert [(entry.retry_at - entry.start).total_seconds() for entry in absences] == [away] * recorded
+
+
+@pytest.mark.parametrize("story", [_reclaim_machine, _abandon_machine])
+def test_energy_is_unknown_while_a_machine_is_reclaimed_or_abandoned(cluster, story):
+    cluster.machine(slot=WATTS, boot_seconds=2)
+    story(cluster)
+    on, saved, unknown = seconds_by_state(cluster)
+    cluster.run(10)
+    assert seconds_by_state(cluster) == (on, saved, unknown + 10)
+
+
+def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
+    cluster.machine(slot=METERED_SLOT, boot_seconds=2)
+    for first in (500, 600):
+        set_meter_readings(cluster, first, first + 1)
+        cluster.delete_claim(cluster.ready())
+        cluster.until("off", lambda: is_off_and_idle(cluster), step=2)
+        assert cluster.slot().status.last_claim.energy.joules == 3600

@@ -1,0 +1,402 @@
+"""Machines that suspend to RAM instead of powering off.
+
+The Node object, kubelet and boot ID survive the sleep. The Node keeps its old status meanwhile, so that status must not
+count as evidence that the machine is awake.
+"""
+
+import pytest
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import job_commands
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
+from homelab_autoscaler.runtime import InvalidError
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.fixture
+def suspend_cluster(cluster):
+    """A cluster that keeps Node objects, with one machine that suspends when it is shut down."""
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine(boot_seconds=5, stop_seconds=3, suspends=True)
+    return cluster
+
+
+def is_asleep(cluster):
+    return cluster.power() == "off"
+
+
+def is_idle(cluster):
+    slot = cluster.slot()
+    return (
+        is_asleep(cluster)
+        and slot.status.phase == "off"
+        and names.ANNOTATION_LOCK not in slot.metadata.annotations
+        and not [claim for claim in cluster.claims() if claim.active or claim.committed]
+    )
+
+
+def node_identity(cluster):
+    body = cluster.raw("", "nodes", "node-m", "")
+    return body["metadata"]["uid"], body["status"]["nodeInfo"]["bootID"]
+
+
+def wait_ready_and_assert_awake(cluster, claim, within=1800):
+    """Wait until the claim is ready and assert that its machine is awake at that moment."""
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=within, step=0.5)
+    assert cluster.power() == "up"
+
+
+def release_and_wait_for_sleep(cluster, claim):
+    cluster.delete_claim(claim)
+    cluster.until("asleep", lambda: is_asleep(cluster), step=0.5)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-118")
+def test_resumed_machine_reuses_its_node_object(suspend_cluster):
+    cluster = suspend_cluster
+    seen = set()
+    for cycle in range(1, 4):
+        claim = cluster.claim()
+        wait_ready_and_assert_awake(cluster, claim)
+        cluster.run(1)
+        node = cluster.node()
+        seen.add(node_identity(cluster))
+        assert cluster.slot().status.phase == "ready"
+        assert not node.spec.unschedulable
+        assert names.TAINT_DRAINING not in {taint.key for taint in node.spec.taints}
+        cluster.run(600)
+        assert cluster.phase(claim) == "ready"
+        cluster.pod(f"app-{cycle}")
+        cluster.delete_claim(claim)
+        cluster.until("idle", lambda: is_idle(cluster))
+        assert not [pod for pod in cluster.pods() if pod.name == f"app-{cycle}"], "drained before it slept"
+    assert len(seen) == 1, "one node, one boot"
+    assert job_commands(cluster) == ["on", "off"] * 3
+    assert [entry.result for entry in cluster.room.ledger.entries("m")] == ["accepted"] * 6
+    assert cluster.slot().status.last_claim.attempt == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-123")
+def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("idle", lambda: is_idle(cluster))
+    observed = next(entry for entry in cluster.slot().status.conditions if entry.type == "Observed")
+    assert observed.reason == "Off"
+    cluster.run(900)
+    before = len(cluster.writes())
+    cluster.run(7200)
+    operator_writes = [str(write) for write in cluster.writes()[before:] if "infra.homecluster.dev" in str(write)]
+    assert operator_writes == []
+    observed = next(entry for entry in cluster.slot().status.conditions if entry.type == "Observed")
+    assert observed.reason == "Off", "still Off after the shutdown Job was garbage collected"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-119", "FIELD-53")
+@pytest.mark.parametrize("after", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
+@pytest.mark.parametrize("by_hand", [False, True])
+@pytest.mark.matrix
+def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, after, by_hand):
+    cluster = suspend_cluster
+    first = cluster.ready()
+    cluster.delete_claim(first)
+    cluster.until("told to sleep", lambda: job_commands(cluster) == ["on", "off"], step=0.2)
+    cluster.run(after)
+    if by_hand:
+        second = cluster.create_manual_claim("again")
+    else:
+        cluster.until("its slot is offered", cluster.increase, step=5)
+        second = max(cluster.claims(), key=lambda claim: claim.metadata.creation_timestamp)
+    wait_ready_and_assert_awake(cluster, second)
+    assert job_commands(cluster) == ["on", "off", "on"]
+    assert cluster.refetch(second).status.attempt == 1
+    cluster.run(900)
+    assert (cluster.phase(second), cluster.power()) == ("ready", "up")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-118")
+@pytest.mark.parametrize("stop_seconds", [0, 30, 65])
+def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop_seconds):
+    cluster = suspend_cluster
+    cluster.set_behaviour("m", stop_seconds=stop_seconds)
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("idle", lambda: is_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+    wait_ready_and_assert_awake(cluster, cluster.claim())
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-120")
+@pytest.mark.parametrize("after", [1, 15, 39, 60, 110, 130, 400])
+@pytest.mark.parametrize("restarted", [False, True])
+def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, after, restarted):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    release_and_wait_for_sleep(cluster, claim)
+    cluster.run(after)
+    cluster.call_in_loop(cluster.at("m").press_button)
+    if restarted:
+        cluster.restart()
+    cluster.until("awake", lambda: cluster.power() == "up", step=0.5)
+    cluster.until("asleep again", lambda: is_idle(cluster), within=900)
+    assert job_commands(cluster) in (["on", "off", "off"], ["on", "off", "off", "off"])
+    assert cluster.phase(claim) == "gone"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-121")
+def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_period(suspend_cluster):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    cluster.run(500)
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("serves", lambda: cluster.slot().status.phase == "ready", within=60)
+    cluster.run(1800)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+def test_claim_for_manually_suspended_machine_ignores_stale_node_status(suspend_cluster):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    cluster.until("gone", lambda: cluster.reason(claim) == "MachineGone")
+    cluster.until("idle", lambda: is_idle(cluster))
+    wait_ready_and_assert_awake(cluster, cluster.claim())
+    assert job_commands(cluster) == ["on", "on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-119", "FIELD-53")
+@pytest.mark.parametrize("left", [14, 25, 39])
+def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, left):
+    """A claim for a running machine waits one lock timeout. The machine suspends just before that ends."""
+    cluster = suspend_cluster
+    cluster.kill()
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("on", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
+    claim = cluster.create_manual_claim("mine")
+    cluster.start()
+    cluster.run(cluster.settings.lock_timeout - left)
+    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=1800, step=0.5)
+    assert cluster.power() == "up"
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-119")
+def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspend_cluster):
+    cluster = suspend_cluster
+    first = cluster.ready()
+    cluster.delete_claim(first)
+    cluster.until("idle", lambda: is_idle(cluster))
+    cluster.set_behaviour("m", power_on="lie")
+    second = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(second) == "failed", within=900)
+    cluster.until("let go", lambda: is_idle(cluster))
+    cluster.set_behaviour("m", power_on="obey")
+    third = cluster.claim()
+    wait_ready_and_assert_awake(cluster, third)
+    assert cluster.refetch(third).status.attempt == 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-120")
+def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("idle", lambda: is_idle(cluster))
+    previous_drain_start = drain_taint_time(cluster.node())
+    assert previous_drain_start is not None
+    cluster.run(3600)
+    cluster.kill()
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("awake", lambda: cluster.power() == "up")
+    cluster.pod("app")
+    cluster.until("it runs", lambda: any(pod.status.phase == "Running" and pod.name == "app" for pod in cluster.pods()))
+    cluster.create_pdb("never", {"app": "app"})
+    cluster.start()
+    woken = cluster.seconds
+    cluster.until("asleep again", lambda: is_asleep(cluster), within=900)
+    assert cluster.seconds - woken >= 300
+
+
+@pytest.mark.slow
+def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend_cluster):
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("idle", lambda: is_idle(cluster))
+    uid, boot = node_identity(cluster)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    wait_ready_and_assert_awake(cluster, cluster.claim())
+    assert node_identity(cluster)[0] == uid
+    assert node_identity(cluster)[1] != boot
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-125")
+def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspended(suspend_cluster):
+    """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
+    cluster = suspend_cluster
+    claim = cluster.ready()
+    cluster.group(deleteNodeObjects=True)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.get(CoreNode, "node-m", None) is None)
+    second = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(second) == "failed")
+    cluster.until("asleep", lambda: is_asleep(cluster) and cluster.phase(second) == "failed")
+    cluster.run(120)
+    assert is_asleep(cluster)
+    assert cluster.get(Node, "m").status.phase == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-124")
+@pytest.mark.parametrize("nth", range(1, 29))
+@pytest.mark.matrix
+def test_operator_crash_at_any_write_of_resume_and_suspend_does_not_change_result(suspend_cluster, nth):
+    cluster = suspend_cluster
+    first = cluster.ready()
+    cluster.delete_claim(first)
+    cluster.until("idle", lambda: is_idle(cluster))
+    uid = cluster.node().uid
+    crash = _kill_at_write(cluster, nth)
+    claim = cluster.claim()
+
+    def until(what, predicate):
+        if not _is_operator_down(cluster, crash):
+            cluster.until(what, lambda: predicate() or _is_operator_down(cluster, crash), within=1800, step=0.5)
+        if _is_operator_down(cluster, crash):
+            cluster.run(3)
+            cluster.restart()
+        cluster.until(what, predicate, within=1800, step=0.5)
+
+    until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.power() == "up"
+    cluster.pod("app")
+    cluster.delete_claim(claim)
+    until("idle", lambda: is_idle(cluster))
+    assert cluster.node().uid == uid
+    assert not [pod for pod in cluster.pods() if pod.name == "app"]
+    assert job_commands(cluster) == ["on", "off", "on", "off"]
+    wait_ready_and_assert_awake(cluster, cluster.claim())
+    assert cluster.slot().status.last_claim.attempt == 1
+
+
+def _is_operator_down(cluster, crash):
+    """Return True if the operator was killed and has not been restarted yet."""
+    return crash.triggered and cluster.operator.leadership.transitions == 1
+
+
+def _kill_at_write(cluster, nth):
+    """Kill the operator at its nth write from now: before the request if nth is odd, after it if even."""
+    targets = []
+
+    def matches(method, target, _body):
+        if method != "GET" and "dryRun" not in target:
+            targets.append(target)
+        return len(targets) == nth
+
+    return RequestHook(cluster, matches, before=nth % 2 == 1, kills=True)
+
+
+def suspended_status(cluster):
+    found = cluster.node().condition("Suspended") if cluster.node() else None
+    return found.status if found else None
+
+
+@pytest.fixture(params=["keepNode", "restart"])
+def sleep_mode_cluster(cluster, request):
+    """A cluster that deletes Node objects, with one Redfish machine whose slot sets `power.sleep`."""
+    restarts = request.param == "restart"
+    cluster.machine(
+        slot=redfish_slot_spec("m", sleep=request.param),
+        boot_seconds=5,
+        stop_seconds=3,
+        suspends=True,
+        restarts_kubelet=restarts,
+    )
+    cluster.keeps = not restarts
+    return cluster
+
+
+def is_suspended(cluster):
+    return is_idle(cluster) and (suspended_status(cluster) == "True" if cluster.keeps else cluster.node() is None)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-122")
+def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
+    cluster = sleep_mode_cluster
+    nodes = set()
+    for _ in range(2):
+        claim = cluster.claim()
+        wait_ready_and_assert_awake(cluster, claim)
+        cluster.until("said to be awake", lambda: suspended_status(cluster) != "True", within=30)
+        nodes.add(cluster.node().uid)
+        cluster.delete_claim(claim)
+        cluster.until("asleep", lambda: is_suspended(cluster))
+    assert len(nodes) == (1 if cluster.keeps else 2)
+    assert job_commands(cluster) == ["on", "off"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-122")
+def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluster):
+    cluster = sleep_mode_cluster
+    claim = cluster.ready()
+    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone")
+    second = cluster.claim()
+    wait_ready_and_assert_awake(cluster, second)
+    cluster.delete_claim(second)
+    cluster.until("asleep", lambda: is_suspended(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("awake", lambda: cluster.power() == "up", within=60)
+    cluster.until("asleep again", lambda: is_suspended(cluster))
+    assert cluster.power() == "off"
+
+
+@pytest.mark.parametrize("place", ["both", "shutdown", "sequence"])
+def test_sleep_mode_with_forced_power_off_is_rejected(cluster, place):
+    device = redfish_slot_spec("m")["power"]
+    forced_off = {"redfish": {**device["redfish"], "hardAfterSeconds": 60}}
+    plug = {"plug": {"kind": "shelly", "address": "http://plug", "cutRunning": True}}
+    power_specs = {
+        "both": forced_off,
+        "shutdown": {"startup": device, "shutdown": plug},
+        "sequence": {"startup": device, "shutdown": {"sequence": [device, plug]}},
+    }
+    slot = {**redfish_slot_spec("m"), "power": {**power_specs[place], "sleep": "restart"}}
+    with pytest.raises(InvalidError, match="would lose what it has in memory"):
+        cluster.machine(slot=slot)
+    del slot["power"]["sleep"]
+    cluster.machine("n", slot=slot)
+
+
+@pytest.mark.slow
+def test_claim_fails_with_hint_if_kubelet_does_not_restart_on_resume(cluster):
+    cluster.machine(slot=redfish_slot_spec("m", sleep="restart"), boot_seconds=5, suspends=True)
+    cluster.delete_claim(cluster.ready())
+    cluster.until("asleep", lambda: is_idle(cluster) and cluster.node() is None)
+    second = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(second) == "failed", within=900)
+    assert "does it restart its kubelet when it wakes?" in cluster.refetch(second).status.message

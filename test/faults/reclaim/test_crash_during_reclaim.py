@@ -1,0 +1,110 @@
+"""The operator crashes after each write of a reclaim or a return."""
+
+from functools import partial
+
+import pytest
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.slow]
+
+
+class NthWrite:
+    """A request matcher for the nth write from now."""
+
+    def __init__(self, number):
+        self.remaining = number
+
+    def __call__(self, method, target, body):
+        del target, body
+        self.remaining -= method != "GET"
+        return self.remaining == 0 and method != "GET"
+
+
+def is_in_service(cluster):
+    ready = [claim for claim in cluster.claims() if str(claim.phase) == "ready" and claim.active]
+    return bool(ready) and not cluster.node().spec.unschedulable and cluster.sm().status.phase == "Active"
+
+
+def request_reclaim(cluster, number):
+    annotations = {
+        names.ANNOTATION_RECLAIM_REQUESTED: "true",
+        names.ANNOTATION_RECLAIM_REQUESTED_AT: f"2026-03-04T10:{number:02}:00Z",
+    }
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"annotations": annotations}}))
+
+
+def is_reclaim_complete(cluster, number):
+    """Return True if the reclaim is complete, the schedule is disabled and the request is removed."""
+    found = cluster.get(NodeReclaim, "m")
+    disabled_by = cluster.sm().metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "")
+    return (
+        found is not None
+        and found.status.phase == "Held"
+        and disabled_by.endswith(f"T10:{number:02}:00Z")
+        and not cluster.sm().spec.schedule.enabled
+        and names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
+    )
+
+
+def return_machine(cluster):
+    """Make the same changes as the `return` command."""
+    body = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}, "spec": {"schedule": {"enabled": True}}}
+    cluster.client.patch(type(cluster.sm()), "hours", "lab", MergePatch(body))
+    cluster.client.delete(NodeReclaim, "m", "lab")
+
+
+def crash_at_write(cluster, number, done):
+    """Kill the operator after write `number`, restart it and wait for `done`.
+
+    Return False if `done` became true before that write.
+    """
+    crash = RequestHook(cluster, NthWrite(number), kills=True)
+
+    def restart_and_check():
+        if (
+            crash.triggered
+            and cluster.operator is not None
+            and cluster.operator.client.transport.after == crash._on_request
+        ):
+            cluster.restart()
+        return done()
+
+    cluster.until("operation completes", restart_and_check, within=300, step=0.5)
+    crashed = crash.cancel()
+    cluster.run(5)
+    return crashed
+
+
+@pytest.mark.requirement("RECLAIM-25")
+@pytest.mark.parametrize("part", ["taken", "released machines"])
+@pytest.mark.matrix
+def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, part):
+    cluster.machine(slot={"killIfCommands": ["steam"]})
+    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("serving", lambda: is_in_service(cluster))
+    number = 0
+    crashed = True
+    while crashed:
+        number += 1
+        cluster.pod(f"work-{number}")
+        if part == "taken":
+            request_reclaim(cluster, number)
+            crashed = crash_at_write(cluster, number, partial(is_reclaim_complete, cluster, number))
+            assert is_reclaim_complete(cluster, number)
+            return_machine(cluster)
+            cluster.until("serving", lambda: is_in_service(cluster), within=300)
+        else:
+            request_reclaim(cluster, number)
+            cluster.until("taken", partial(is_reclaim_complete, cluster, number), within=60)
+            return_machine(cluster)
+            crashed = crash_at_write(cluster, number, partial(is_in_service, cluster))
+            assert is_in_service(cluster)
+        assert cluster.get(NodeReclaim, "m") is None
+    assert number > 8
+    assert cluster.commands() == ["on"]

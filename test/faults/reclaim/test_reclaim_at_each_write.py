@@ -1,0 +1,126 @@
+"""A machine is reclaimed at each write of a startup or shutdown.
+
+No power Job is unsuspended while the NodeReclaim exists. A Job unsuspended just before may still send its command.
+After the NodeReclaim is deleted, the machine has no claim and is powered off.
+"""
+
+import pytest
+from harness.faults.matchers import unsuspends_job
+from harness.faults.proxy import ProxyRequest
+from virtual.cluster import VirtualCluster
+from virtual.queries import is_off_and_idle
+
+from homelab_api.v2alpha1 import NodeReclaim
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.slow]
+
+TTL = 3600.0
+
+
+def create_reclaim(cluster):
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+
+
+def boot(cluster):
+    return cluster.claim
+
+
+def shutdown(cluster):
+    claim = cluster.ready()
+    cluster.pod("workload")
+    return lambda: cluster.delete_claim(claim)
+
+
+def cancelled_boot(cluster):
+    claim = cluster.claim()
+    cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
+    return lambda: cluster.delete_claim(claim)
+
+
+def manual_power_on(cluster):
+    cluster.delete_claim(cluster.ready())
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    return lambda: cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
+
+
+SCENARIOS = [boot, shutdown, cancelled_boot, manual_power_on]
+"""Each scenario prepares the machine and returns a function that starts the operation."""
+
+
+class ReclaimInjector:
+    """Creates a NodeReclaim just before or after the operator's write number `at`."""
+
+    def __init__(self, cluster, at, *, after):
+        self.cluster = cluster
+        self.at = at
+        self.writes = []
+        self.commands = None
+        self.job_was_unsuspended = False
+        transport = cluster.operator.client.transport
+        transport.before = lambda *request: self._record_write(request, inject=not after)
+        transport.after = lambda *request: after and self._reclaim_if_due(request)
+
+    def _is_write(self, request):
+        return request[0] != "GET"
+
+    def _record_write(self, request, *, inject):
+        if self._is_write(request):
+            self.writes.append(ProxyRequest(*request))
+            if inject:
+                self._reclaim_if_due(request)
+
+    def _reclaim_if_due(self, request):
+        if self._is_write(request) and len(self.writes) == self.at and self.commands is None:
+            create_reclaim(self.cluster)
+            self.commands = self.cluster.commands()
+            self.job_was_unsuspended = any(not job.suspended and not job.finished for job in self.cluster.jobs())
+            self.job_was_unsuspended |= unsuspends_job("")(ProxyRequest(*request))
+
+
+def run_with_reclaim(scenario, at=0, *, after=False):
+    """Run the scenario with a reclaim at write `at` (0 for none) and return the injector."""
+    with VirtualCluster() as cluster:
+        cluster.machine()
+        cluster.start()
+        cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+        begin = scenario(cluster)
+        injector = ReclaimInjector(cluster, at, after=after)
+        begin()
+        if at:
+            verify_reclaim_and_return(cluster, injector)
+        else:
+            cluster.run(400)
+        return injector
+
+
+def verify_reclaim_and_return(cluster, injector):
+    cluster.run(400)
+    assert injector.commands is not None, "the chosen write never happened"
+    sent = cluster.commands()[len(injector.commands) :]
+    assert len(sent) <= int(injector.job_was_unsuspended), f"commands sent to a reclaimed machine: {sent}"
+    assert cluster.slot().status.phase == "reclaimed"
+    assert not [claim for claim in cluster.claims() if claim.active], "a reclaim ends all active claims"
+    before = cluster.commands()
+    on = cluster.power() != "off"
+    cluster.client.delete(NodeReclaim, "m", "lab")
+    cluster.until("released machines", lambda: is_off_and_idle(cluster), within=4 * TTL)
+    assert set(cluster.commands()[len(before) :]) <= {"off"}
+    assert not on or cluster.commands()[len(before) :] or cluster.node() is None
+
+
+@pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")
+@pytest.mark.parametrize("story", SCENARIOS, ids=lambda story: story.__name__)
+@pytest.mark.matrix
+def test_reclaim_at_any_write_stops_further_power_commands(story):
+    writes = run_with_reclaim(story).writes
+    assert len(writes) >= 5
+    for at, write in enumerate(writes, start=1):
+        if write.subresource == "status" and write.kind in {"slots", "groups"}:
+            continue  # No decision depends on these status writes.
+        for after in (False, True) if write.kind == "jobs" else (True,):
+            try:
+                run_with_reclaim(story, at, after=after)
+            except AssertionError as error:
+                place = f"{'after' if after else 'before'} write {at}: {write.method} {write.target}"
+                raise AssertionError(f"{place}: {error}") from error

@@ -1,0 +1,174 @@
+"""How a schedule behaves when its machine is reclaimed."""
+
+import pytest
+from virtual.third_parties import add_foreign_lock
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, CoreNode
+from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+ALWAYS_OPEN = {"windows": [{"from": "00:00", "to": "24:00"}]}
+
+
+@pytest.fixture
+def workstation(cluster):
+    """A cluster that keeps Node objects, with one machine that has the reclaim agent enabled."""
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine(slot={"killIfCommands": ["steam"]})
+    return cluster
+
+
+def request_reclaim(cluster, value="true", node="node-m"):
+    annotations = {
+        names.ANNOTATION_RECLAIM_REQUESTED: value,
+        names.ANNOTATION_RECLAIM_REASON: "process-match: steam",
+        names.ANNOTATION_RECLAIM_REQUESTED_AT: "2026-03-04T10:00:00Z",
+    }
+    cluster.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": annotations}}))
+
+
+def is_reclaimed(cluster):
+    found = cluster.get(NodeReclaim, "m")
+    return found is not None and found.status.phase == "Held"
+
+
+def is_in_service(cluster):
+    return cluster.sm() is not None and cluster.sm().status.phase == "Active" and cluster.power() == "up"
+
+
+def create_schedule_and_wait(cluster, schedule=ALWAYS_OPEN, **spec):
+    cluster.schedule(schedule=schedule, gracefulShutdownTimeout="1h", nodeDrainTimeout="1h", **spec)
+    cluster.until("serving", lambda: is_in_service(cluster) and any(str(c.phase) == "ready" for c in cluster.claims()))
+
+
+def waiting(cluster):
+    cluster.delete_claim(cluster.ready())
+    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
+    cluster.run(120)
+    add_foreign_lock(cluster, "scale-down", 600)
+    cluster.schedule(schedule=ALWAYS_OPEN)
+    cluster.until("asked for", lambda: any(claim.status.attempt for claim in cluster.claims()))
+
+
+def active(cluster):
+    create_schedule_and_wait(cluster)
+
+
+def shutting_down(cluster):
+    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:10"}]})
+    cluster.until("in its grace", lambda: cluster.sm().status.phase == "ShuttingDown")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("RECLAIM-22")
+@pytest.mark.parametrize("reached", [waiting, active, shutting_down], ids=lambda reached: reached.__name__)
+def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, reached):
+    cluster = workstation
+    reached(cluster)
+    cluster.pod("work")
+    cluster.create_pdb("never", {"app": "work"})
+    request_reclaim(cluster)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    cluster.run(1)
+    assert cluster.sm().status.phase == "Disabled"
+    assert not cluster.sm().spec.schedule.enabled
+    reclaim_events = [
+        entry for entry in cluster.reported if entry.name == "hours" and entry.reason.startswith("EmergencyReclaim")
+    ]
+    assert "EmergencyReclaimDisabledSchedule" in [entry.reason for entry in reclaim_events]
+    assert any("process-match: steam" in entry.message for entry in reclaim_events)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("RECLAIM-24")
+def test_next_window_does_not_claim_reclaimed_machine(workstation):
+    cluster = workstation
+    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:30"}, {"from": "10:00", "to": "18:00"}]})
+    request_reclaim(cluster)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    cluster.advance_to("10:30")
+    assert is_reclaimed(cluster)
+    assert not [claim for claim in cluster.claims() if claim.active]
+    assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
+
+
+@pytest.mark.requirement("RECLAIM-48")
+def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
+    cluster = workstation
+    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:10"}, {"from": "10:00", "to": "18:00"}]})
+    request_reclaim(cluster)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    cluster.advance_to("09:20")
+    cluster.schedule(schedule={"enabled": True})
+    cluster.until("released machines", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
+    cluster.run(1)
+    assert cluster.sm().status.phase == "Inactive"
+    cluster.advance_to("10:10")
+    assert is_in_service(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("RECLAIM-6")
+@pytest.mark.parametrize("said", ["false", "True", "1", ""])
+def test_request_annotation_other_than_true_is_ignored(workstation, said):
+    cluster = workstation
+    claim = cluster.ready()
+    request_reclaim(cluster, said)
+    cluster.run(30)
+    assert cluster.get(NodeReclaim, "m") is None
+    assert cluster.phase(claim) == "ready"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("RECLAIM-16")
+def test_request_does_not_affect_other_machines(workstation):
+    cluster = workstation
+    cluster.machine("other", slot={"killIfCommands": ["steam"]})
+    other_claim = cluster.ready("other")
+    cluster.ready()
+    request_reclaim(cluster)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    assert cluster.get(NodeReclaim, "other") is None
+    assert cluster.phase(other_claim) == "ready"
+    assert not cluster.node("other").spec.unschedulable
+
+
+@pytest.mark.requirement("RECLAIM-42")
+def test_delayed_return_is_reported_in_scheduled_condition(workstation):
+    cluster = workstation
+    create_schedule_and_wait(cluster)
+    asked = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}})
+    for _ in range(2):
+        cluster.client.patch(CoreNode, "node-m", None, asked)
+        cluster.run(10)
+        assert cluster.sm().status.reclaim.disabled_generation == cluster.sm().metadata.generation
+        cluster.schedule(schedule={"enabled": True})
+        cluster.run(20)
+    assert [condition.reason for condition in cluster.sm().status.conditions if condition.type == "Scheduled"] == [
+        "ReturnSpaced"
+    ]
+
+
+@pytest.mark.requirement("SCHEDULE-26")
+def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstation):
+    cluster = workstation
+    cluster.schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
+    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=300)
+    cluster.schedule("younger", schedule=ALWAYS_OPEN)
+    cluster.run(30)
+    assert is_reclaimed(cluster)
+    assert "MachineReturned" not in cluster.reasons()
+
+
+@pytest.mark.requirement("RECLAIM-3")
+def test_invalid_stored_pattern_is_left_out_of_agent_config(cluster):
+    cluster.namespace(names.AGENT_NAMESPACE)
+    cluster.machine(slot={"killIfCommands": ["argv: ", "steam"]})
+    cluster.ready()
+    config_map = cluster.get(ConfigMap, "reclaim-agent-node-m", names.AGENT_NAMESPACE)
+    assert 'match_argv_substrings = ["steam"]' in config_map.data["reclaim.toml"]
+    assert "InvalidSpec" in cluster.reasons("m")

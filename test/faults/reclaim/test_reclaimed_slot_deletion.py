@@ -1,0 +1,115 @@
+"""Deleting a reclaimed slot also removes its claim and NodeReclaim, and sends no power command.
+
+A leftover NodeReclaim would apply to a later slot with the same name, or stay in the namespace forever.
+"""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook
+
+from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
+
+
+def create_reclaim(cluster):
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+
+
+def delete_slot(cluster):
+    cluster.client.delete(Node, "m", NAMESPACE)
+
+
+def never_used(cluster):
+    cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+
+
+def running(cluster):
+    never_used(cluster)
+    cluster.ready()
+
+
+def powered_off_after_use(cluster):
+    never_used(cluster)
+    cluster.delete_claim(cluster.ready())
+    cluster.until("no pending shutdown", lambda: is_off_and_idle(cluster))
+
+
+def sets_phase_failed(method, target, body):
+    return method == "PATCH" and target.endswith("/status") and b'"phase":"failed"' in body
+
+
+def is_everything_deleted(cluster):
+    return cluster.slot() is None and cluster.get(NodeReclaim, "m") is None and not cluster.claims()
+
+
+@pytest.mark.requirement("CLAIM-103", "FIELD-131")
+@pytest.mark.parametrize("apart", [0, 0.5, 5, 300])
+@pytest.mark.parametrize("first", [create_reclaim, delete_slot], ids=["reclaimed first", "deleted first"])
+@pytest.mark.parametrize("was", [never_used, running, powered_off_after_use])
+@pytest.mark.matrix
+def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluster, was, first, apart):
+    cluster.machine()
+    was(cluster)
+    second = delete_slot if first is create_reclaim else create_reclaim
+    first(cluster)
+    cluster.run(apart)
+    if second is create_reclaim or cluster.slot() is not None:
+        second(cluster)
+    sent = cluster.commands()
+    cluster.run(60)
+    assert cluster.commands() == sent, "a reclaimed machine must receive no power command"
+    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=300)
+    assert cluster.node() is None or not cluster.node().spec.unschedulable
+
+
+@pytest.mark.requirement("CLAIM-103")
+def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
+    cluster.machine()
+    running(cluster)
+    create_reclaim(cluster)
+    cluster.run(60)
+    injection = RequestHook(
+        cluster, lambda method, target, _: method == "DELETE" and "nodereclaims" in target, before=True, kills=True
+    )
+    delete_slot(cluster)
+    cluster.until("the operator crashed before deleting the NodeReclaim", lambda: injection.triggered)
+    assert cluster.slot() is None
+    cluster.restart()
+    cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=60)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.requirement("CLAIM-103")
+def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
+    create_reclaim(cluster)
+    cluster.run(20)
+    cluster.machine(on=True)
+    cluster.run(900)
+    assert cluster.get(NodeReclaim, "m") is not None
+    assert cluster.slot().status.phase == "reclaimed"
+    assert cluster.commands() == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-102")
+def test_machine_reclaimed_after_claim_failed_stays_on_for_return_grace_period(cluster):
+    cluster.machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
+    claim = cluster.claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"])
+    RequestHook(cluster, sets_phase_failed, action=lambda: create_reclaim(cluster))
+    cluster.until("failed at the readiness gate", lambda: cluster.phase(claim) == "failed")
+    cluster.run(60)
+    assert (cluster.reason(claim), cluster.power()) == ("ReadinessGateTimeout", "up")
+    until = cluster.clock.now() + timedelta(seconds=600)
+    annotations = {"infra.homecluster.dev/return-until": until.isoformat()}
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"annotations": annotations}}))
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    cluster.run(595)
+    assert cluster.commands() == ["on"]
+    cluster.until("unclaimed machine is off", lambda: is_off_and_idle(cluster))

@@ -1,0 +1,133 @@
+"""Restoring an hour-old cluster backup after machines have changed state. See docs/operations.md."""
+
+import pytest
+from virtual.backup import Backup
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import Job, Pod
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1")]
+
+
+def restore_after_an_hour(cluster, backup):
+    cluster.kill()
+    cluster.run(3600)
+    backup.restore()
+
+
+def backup_at_unsuspend(cluster, trigger):
+    """Return a backup taken at the worst time: a Job is unsuspended but its deadline has not started."""
+    backups = []
+    RequestHook(
+        cluster,
+        lambda method, target, _: method == "PATCH" and "/jobs/" in target,
+        action=lambda: backups.append(Backup(cluster)),
+    )
+    trigger()
+    cluster.run(300)
+    return backups[0]
+
+
+def freeze(cluster, until):
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+
+
+@pytest.mark.slow
+def test_operator_recovers_machines_that_changed_power_state_since_backup(cluster):
+    stayed, went = (cluster.claim(cluster.machine(name)) for name in ("stayed", "went"))
+    for name in ("came", "unseen"):
+        cluster.machine(name)
+    cluster.run(120)
+    backup = Backup(cluster)
+    cluster.delete_claim(went)
+    for name in ("came", "unseen"):
+        cluster.claim(name)
+    cluster.run(300)
+    restore_after_an_hour(cluster, backup)
+    cluster.start()
+    cluster.call_in_loop(cluster.at("came").reboot)
+
+    cluster.until("it is given up", lambda: cluster.reason(went) == "MachineGone", step=10)
+    assert cluster.commands("went") == job_commands(cluster, "came") == ["on", "off"]
+    assert (cluster.slot("unseen").status.phase, cluster.power("unseen")) == ("off", "up")
+
+    failing_claim = cluster.claim("unseen")
+    cluster.until(
+        "off", lambda: cluster.phase(failing_claim) == "failed" and is_off_and_idle(cluster, "unseen"), step=10
+    )
+    for name in ("went", "came", "unseen"):
+        cluster.ready(name)
+    assert (cluster.phase(stayed), cluster.commands("stayed")) == ("ready", ["on"])
+
+
+def test_machine_started_by_restored_startup_job_is_powered_off(cluster):
+    cluster.machine()
+    backup = backup_at_unsuspend(cluster, cluster.claim)
+    (claim,) = cluster.claims()
+    cluster.delete_claim(claim)
+    cluster.run(300)
+    restore_after_an_hour(cluster, backup)
+    cluster.run(15)
+    cluster.start()
+    cluster.run(900)
+    assert cluster.phase(claim) == "failed"
+    assert cluster.commands() == ["on", "off", "on", "off"]
+    assert is_off_and_idle(cluster)
+
+
+@pytest.fixture
+def restored_mid_shutdown(cluster):
+    """Restore an outdated backup of two machines.
+
+    In the backup, `m` is shutting down and `desk` is off. Since then, `m` has booted again and `desk` has been
+    reclaimed.
+    """
+    claim = cluster.ready(cluster.machine())
+    cluster.machine("desk")
+    backup = backup_at_unsuspend(cluster, lambda: cluster.delete_claim(claim))
+    for name in ("m", "desk"):
+        cluster.ready(name)
+    reclaim_desk(cluster)
+    restore_after_an_hour(cluster, backup)
+    return cluster
+
+
+def reclaim_desk(cluster):
+    cluster.client.create_json(
+        NodeReclaim, {"metadata": {"name": "desk"}, "spec": {"slotRef": {"name": "desk"}}}, "lab"
+    )
+
+
+@pytest.mark.slow
+def test_restored_shutdown_job_runs_again_and_slot_is_usable_afterwards(restored_mid_shutdown):
+    cluster = restored_mid_shutdown
+    cluster.run(15)
+    assert cluster.commands() == ["on", "off", "on", "off"]
+    cluster.start()
+    cluster.until("idle", lambda: is_off_and_idle(cluster), step=10)
+    cluster.ready()
+
+
+@pytest.mark.slow
+def test_documented_restore_procedure_sends_no_power_command(restored_mid_shutdown):
+    cluster = restored_mid_shutdown
+    freeze(cluster, "restored")
+    for kind in (Job, Pod):
+        for found in cluster.client.list(kind, "lab").items:
+            cluster.client.delete(kind, found.name, "lab", grace_period=0, propagation="Background")
+    cluster.start()
+    cluster.call_in_loop(cluster.at("desk").reboot)
+    cluster.run(600)
+    reclaim_desk(cluster)
+    (old,) = cluster.claims()
+    cluster.annotate(old, {names.ANNOTATION_ABANDON: old.uid})
+    cluster.run(10)
+    claim = cluster.claim(call=Call.MANUAL)
+    freeze(cluster, None)
+    cluster.run(900)
+    assert (cluster.commands(), job_commands(cluster, "desk")) == (["on", "off", "on"], ["on"])
+    assert cluster.phase(claim) == "ready"
+    assert not cluster.node().spec.unschedulable

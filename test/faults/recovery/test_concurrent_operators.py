@@ -1,0 +1,103 @@
+"""Two operators running at once, after a leader change or because of a duplicate installation."""
+
+import pytest
+from harness.faults import matchers
+from harness.manager import LEASE_NAME
+
+from homelab_api.core import Lease
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.requirement("OPS-3")]
+
+
+def force_leader_change(scene, first):
+    """Make a second operator the leader while the first cannot renew its Lease and still acts as leader."""
+    leases = first.hold(matchers.is_lease_request, count=None)
+    scene.pool.until("its renewal is held", lambda: leases.reached)
+    scene.pool.release_lease(LEASE_NAME)
+    before = scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec
+    second = scene.start_proxied_manager()
+    scene.pool.until(
+        "the second leads",
+        lambda: (
+            scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec.lease_transitions
+            > before.lease_transitions
+        ),
+    )
+    return second, leases
+
+
+STARTUP_STEPS = {
+    "the lock": matchers.takes_lock,
+    "the finalizer": matchers.adds_finalizer,
+    "the Job": matchers.creates_job("startup"),
+    "the transition to booting": matchers.sets_phase("booting"),
+    "the unsuspend": matchers.unsuspends_job("startup"),
+    "the unsuspend record": matchers.records_power_request,
+    "the transition to ready": matchers.sets_phase("ready"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
+@pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
+@pytest.mark.parametrize("step", STARTUP_STEPS)
+@pytest.mark.matrix
+def test_leader_change_during_startup_causes_one_power_on(machine_harness, step, answered):
+    """The old leader's request ("before") or its response ("after") is delayed, so both operators act."""
+    first = machine_harness.start_proxied_manager()
+    held = first.hold(STARTUP_STEPS[step], answered=answered)
+    claim = machine_harness.pool.claim(machine_harness.machine)
+    held.wait()
+    _, leases = force_leader_change(machine_harness, first)
+    machine_harness.pool.until("it has taken over", lambda: machine_harness.pool.phase(claim) in {"booting", "ready"})
+    held.release()
+    machine_harness.until_phase(claim, "ready")
+    leases.release()
+    assert machine_harness.commands == ["on"]
+    machine_harness.pool.delete_claim(claim)
+    machine_harness.until_off_and_idle()
+    assert machine_harness.commands == ["on", "off"]
+
+
+SHUTDOWN_STEPS = {
+    "the lock": matchers.takes_lock,
+    "the cordon": matchers.cordons,
+    "the count": matchers.counts_shutdown,
+    "the Job": matchers.creates_job("shutdown"),
+    "the unsuspend": matchers.unsuspends_job("shutdown"),
+    "the end": matchers.sets_phase("completed"),
+    "the finalizer": matchers.removes_finalizer,
+}
+
+
+@pytest.mark.requirement("CLAIM-64", "FAULT-33", "FIELD-86")
+@pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
+@pytest.mark.parametrize("step", SHUTDOWN_STEPS)
+@pytest.mark.matrix
+def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, step, answered):
+    first = machine_harness.start_proxied_manager()
+    claim = machine_harness.ready()
+    machine_harness.pool.until("unlocked", lambda: "lock" not in str(machine_harness.slot.metadata.annotations))
+    held = first.hold(SHUTDOWN_STEPS[step], answered=answered)
+    machine_harness.pool.delete_claim(claim)
+    held.wait()
+    _, leases = force_leader_change(machine_harness, first)
+    machine_harness.pool.until("it has taken over", lambda: "off" in machine_harness.commands)
+    held.release()
+    machine_harness.until_off_and_idle()
+    leases.release()
+    assert machine_harness.commands == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
+def test_operators_with_separate_leases_send_no_duplicate_commands(make_machine_harness, settings_with):
+    """With two installations, only locks, deterministic names and uncached checks prevent duplicates."""
+    scene = make_machine_harness(settings=settings_with(lock_timeout=3, off_settle=5))
+    for lease in ("one", "two"):
+        scene.manager(scene.proxy(), lease=lease)
+    for _ in range(2):
+        claim = scene.ready()
+        scene.pool.delete_claim(claim, "DeletedByHand")
+        scene.until_off_and_idle()
+    assert scene.commands == ["on", "off"] * 2

@@ -1,0 +1,126 @@
+"""The operator is downgraded while newer CRDs stay, so objects contain values it does not know."""
+
+import pytest
+
+from homelab_api.crd import DEFINITIONS
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+NEWER_SPECS = {
+    "unknown driver": ({"startupPodSpec": None, "shutdownPodSpec": None, "power": {"amt": {}}}, "machine on"),
+    "unknown sequence step": (
+        {"shutdownPodSpec": None, "power": {"shutdown": {"sequence": [{"amt": {}}, {"plug": {"address": "p"}}]}}},
+        "machine off",
+    ),
+    "unknown enum value": ({"power": {"sleep": "hibernate"}}, 'spec.power.sleep: this version cannot read "hibernate"'),
+    "unknown field type": ({"circuit": {"name": ["left", "right"]}}, "spec.circuit.name"),
+}
+
+
+@pytest.fixture
+def cluster(cluster):
+    """A cluster whose CRDs accept any field and value."""
+    anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    for crd in (entry.to_json() for entry in DEFINITIONS):
+        crd["spec"]["versions"][0] |= {"schema": {"openAPIV3Schema": anything}, "selectableFields": []}
+        cluster.client.patch(CustomResourceDefinition, crd["metadata"]["name"], None, MergePatch({"spec": crd["spec"]}))
+    return cluster
+
+
+def patch_slot_spec(cluster, name, spec):
+    cluster.client.patch(Node, name, "lab", MergePatch({"spec": spec}))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("spec", "named"), NEWER_SPECS.values(), ids=NEWER_SPECS)
+def test_slot_with_newer_schema_is_reported_counted_as_on_and_left_unchanged(cluster, spec, named):
+    cluster.machine()
+    cluster.machine("dark")
+    claim = cluster.ready()
+    known = cluster.slot().spec.to_replacement_patch()
+    for name in ("m", "dark"):
+        patch_slot_spec(cluster, name, spec)
+    cluster.restart()
+    cluster.delete_claim(claim)
+    cluster.client.delete(Node, "m", "lab")
+    cluster.run(300)
+
+    for name in ("m", "dark"):
+        condition = cluster.condition(cluster.slot(name), "InvalidSlot")
+        assert condition.reason == "NewerSchema"
+        assert named in condition.message
+    assert cluster.get(Group, "pool").status.on == 2
+    assert not cluster.increase()
+    assert (cluster.commands(), cluster.commands("dark")) == (["on"], [])
+    assert not cluster.node().spec.unschedulable
+
+    patch_slot_spec(cluster, "m", {key: known[key] for key in spec})
+    cluster.until("powered off and deleted", lambda: cluster.slot() is None)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_unknown_status_values_and_extra_fields_do_not_block_startup(cluster):
+    cluster.machine()
+    cluster.run(5)
+    patch_slot_spec(cluster, "m", {"colour": "blue"})
+    cluster.client.patch_status(cluster.slot(), {"previousPhase": "hibernating", "lastClaim": {"phase": "moved"}})
+    cluster.restart()
+    cluster.ready()
+    assert cluster.raw(Node.resource.group, "nodes", "m")["spec"]["colour"] == "blue"
+
+
+def test_newer_claims_reclaims_and_schedules_keep_machines_on_until_removed(cluster):
+    claims = {name: cluster.claim(cluster.machine(name)) for name in ("call", "phase", "time", "reason")}
+    cluster.schedule(slot=cluster.machine("timed"), schedule={"windows": [{"from": "09:00", "to": "09:05"}]})
+    cluster.run(120)
+    cluster.kill()
+    cluster.machine("held", on=True)
+    reclaim = {"metadata": {"name": "held"}, "spec": {"slotRef": {"name": "held"}, "source": "Doorbell"}}
+    cluster.client.create_json(NodeReclaim, reclaim, "lab")
+    cluster.machine("found", on=True)
+    claims["found"] = cluster.create_manual_claim("wish", "found", call="Forecast", deadlineAt="2026-03-04T09:03:00Z")
+    for name, spec in (("call", {"call": "Forecast"}), ("time", {"expiresAt": "sunset"})):
+        cluster.client.patch(NodeClaim, claims[name].name, "lab", MergePatch({"spec": spec}))
+    cluster.client.patch_status(claims["phase"], {"phase": "resting"})
+    cluster.client.patch_status(claims["reason"], {"reason": "Warmed"})
+    cluster.schedule(schedule={"windows": [{"from": {"sun": "rise"}, "to": "18:00"}]})
+    cluster.start()
+    cluster.run(400)
+
+    slot_names = [*claims, "timed", "held"]
+    assert [name for name in slot_names if "off" in cluster.commands(name)] == []
+    assert cluster.slot("held").status.phase == "reclaimed"
+    expected_messages = {
+        "call": "Forecast",
+        "found": "NodeClaim wish",
+        "phase": "resting",
+        "time": "sunset",
+        "timed": "windows",
+    }
+    for name, fragment in expected_messages.items():
+        condition = cluster.condition(cluster.slot(name), "InvalidSlot")
+        assert (condition.reason, fragment in condition.message) == ("NewerSchema", True)
+        assert not cluster.node(name).spec.unschedulable
+    assert cluster.raw(Node.resource.group, "nodeclaims", claims["phase"].name)["status"]["phase"] == "resting"
+
+    for claim in claims.values():
+        cluster.delete_claim(claim)
+    cluster.client.delete(NodeReclaim, "held", "lab")
+    cluster.schedule(killSwitch=True)
+    cluster.until("all are off", lambda: all(cluster.power(name) == "off" for name in slot_names), step=10)
+
+
+def test_pool_with_newer_schema_is_frozen_with_reason(cluster):
+    cluster.group(adoptRunningMachines="WhenBusy")
+    cluster.machine(on=True)
+    claim = cluster.claim(cluster.machine("dark"))
+    cluster.run(1000)
+    condition = cluster.condition(cluster.get(Group, "pool"), "Frozen")
+    assert (condition.reason, "WhenBusy" in condition.message) == ("NewerSchema", True)
+
+    cluster.group(adoptRunningMachines=True)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert (cluster.commands(), cluster.commands("dark")) == ([], ["on"])

@@ -1,0 +1,229 @@
+"""API throttling, unresponsive machines, power outages and an operator that runs on a pool node.
+
+Reproduces bug reports of other projects. See "throttle", "mass-failure", "ca-interplay", "self-host" and "webhook" in
+docs/field-reports.md.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.runtime.errors import TransportError
+from kube_sandbox.apiserver import Fault
+
+
+def add_machines(cluster, count, **behaviour):
+    names = [f"m{number}" for number in range(count)]
+    for name in names:
+        cluster.machine(name, **behaviour)
+    return names
+
+
+def claim_all_and_wait(cluster, names):
+    claims = [cluster.claim(name) for name in names]
+    cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims), step=5)
+    return claims
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-28", "FIELD-141")
+def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
+    names = add_machines(cluster, 8)
+    fault = Fault(kind="too-many-requests", user="*manager*", probability=0.5)
+    number = cluster.plane.server.faults.add(fault)
+    claims = [cluster.claim(name) for name in names[:4]]
+    cluster.run(300)
+    cluster.plane.server.faults.remove(number)
+    cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims), step=5)
+    created = [w.name for w in cluster.writes() if w.verb == "create" and w.resource.endswith("jobs")]
+    assert len(created) == len(set(created)) == 4
+    assert [cluster.commands(name) for name in names] == [["on"]] * 4 + [[]] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-135", "FAULT-7", "FIELD-142")
+@pytest.mark.parametrize("failure", ["429", "409", "500", "no answer", "reply lost"])
+def test_failed_status_write_is_retried(cluster, failure):
+    cluster.machine()
+    failed_requests = set()
+    kinds = {"429": "too-many-requests", "409": "conflict", "500": "error"}
+
+    def inject_fault(method, target, body):
+        request = (
+            target.partition("?")[0],
+            body.split(b'"phase":"')[1].split(b'"')[0] if b'"phase":"' in body else b"",
+        )
+        if method != "PATCH" or "/status" not in target or request in failed_requests:
+            return
+        failed_requests.add(request)
+        if failure in kinds:
+            cluster.plane.server.faults.add(Fault(kind=kinds[failure], verb="patch", subresource="status", count=1))
+        else:
+            raise TransportError(f"{target}: {failure}", sent=failure == "reply lost")
+
+    transport = cluster.operator.client.transport
+    setattr(transport, "after" if failure == "reply lost" else "before", inject_fault)
+    claim = cluster.claim()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert len(failed_requests) >= 5
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.slot().status.last_claim.phase == "completed"
+    assert cluster.slot().status.activations_total == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-103", "FAULT-55", "FIELD-145")
+def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluster):
+    names = add_machines(cluster, 4)
+    claims = claim_all_and_wait(cluster, names)
+    for name in names:
+        cluster.set_behaviour(name, kubelet_hung=True)
+    cluster.run(1200)
+    assert [cluster.phase(claim) for claim in claims] == ["ready"] * 4
+    for name in names:
+        cluster.set_behaviour(name, kubelet_hung=False)
+    cluster.run(600)
+    assert [cluster.phase(claim) for claim in claims] == ["ready"] * 4
+    assert [cluster.commands(name) for name in names] == [["on"]] * 4
+    assert [cluster.slot(name).status.phase for name in names] == ["ready"] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-184", "FAULT-56")
+def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(1320)
+    assert cluster.phase(claim) == "failed"
+    assert cluster.power() == "up"
+    assert cluster.commands() == ["on"], "no power-off without a heartbeat or a deleted claim"
+    assert cluster.node() is not None
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.until("off", lambda: cluster.power() == "off", within=300)
+    cluster.until("Node deleted", lambda: cluster.node() is None, within=300)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-57")
+def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
+    """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.run(120)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("off", lambda: cluster.power() == "off", within=60)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.requirement("FAULT-57")
+def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.script("off", "m", code=1, sends=0)
+    cluster.run(120)
+    cluster.delete_claim(claim)
+    took = cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert took <= cluster.settings.job_timeout + 60
+    assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == 1
+    assert cluster.increase(), "the slot is free"
+
+
+@pytest.mark.slow
+def test_unresponsive_machine_uses_all_attempts_when_shutdown_jobs_never_start(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.script("off", "m", image_missing=True)
+    cluster.run(120)
+    cluster.delete_claim(claim)
+    took = cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=3600)
+    attempts = cluster.settings.max_attempts
+    assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == attempts
+    assert took <= attempts * (cluster.settings.job_timeout + 120)
+    messages = [entry.message for entry in cluster.reported if entry.reason == "ShutdownJobTimeout"]
+    assert len(messages) == attempts
+    assert all(message.endswith("no container of it ever ran") for message in messages)
+    assert cluster.increase(), "the slot is free"
+
+
+def created_jobs(cluster):
+    return [write.name for write in cluster.writes() if write.verb == "create" and write.resource.endswith("jobs")]
+
+
+@pytest.mark.slow
+def test_hung_machine_is_power_cycled_when_requested_again(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
+    cluster.run_autoscaler(1, 500)
+    assert cluster.commands()[:3] == ["on", "on", "off"]
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run_autoscaler(1, 300)
+    assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-54", "FIELD-135")
+@pytest.mark.parametrize("return_after", [120, 600])
+def test_no_commands_are_sent_after_site_wide_power_outage(cluster, return_after):
+    names = add_machines(cluster, 4)
+    claims = claim_all_and_wait(cluster, names)
+    for name in names:
+        cluster.call_in_loop(cluster.at(name).cut_power)
+    cluster.kill()
+    cluster.run(return_after)
+    for name in names:
+        cluster.call_in_loop(cluster.at(name).press_button)
+    cluster.run(30)
+    cluster.start()
+    cluster.run(1200)
+    assert [cluster.phase(claim) for claim in claims] == ["ready"] * 4
+    senders = {entry.sender for name in names for entry in cluster.room.ledger.entries(name)[1:]}
+    assert senders == {"hand"}
+    assert [cluster.power(name) for name in names] == ["up"] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-147")
+def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
+    cluster.machine("a")
+    cluster.machine("b")
+    claim = cluster.ready("a")
+    cluster.set_behaviour("a", boot_seconds=240)
+    cluster.call_in_loop(cluster.at("a").reboot)
+    granted = cluster.run_autoscaler(1, 600)
+    assert granted == 0, "the target already counts the rebooting machine"
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot("a").status.phase == "ready"
+    assert cluster.commands("a") == ["on"]
+    assert cluster.commands("b") == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-222", "FIELD-178")
+def test_node_running_the_operator_is_powered_off_only_after_operator_moves(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.kill()
+    cluster.assembly = replace(cluster.assembly, own_node="node-m")
+    cluster.start()
+    cluster.delete_claim(claim)
+    cluster.run(900)
+    assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
+    assert "runs this manager" in cluster.condition(cluster.slot(), SlotCondition.PROTECTED).message
+    cluster.kill()
+    cluster.assembly = replace(cluster.assembly, own_node="host")
+    cluster.start()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+    assert not cluster.condition(cluster.slot(), SlotCondition.PROTECTED)

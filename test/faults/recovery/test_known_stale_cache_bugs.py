@@ -1,0 +1,228 @@
+"""Stale caches, missed watch events and crashes between two writes.
+
+Reproduces bug reports of other projects. See "watch-gap", "stale-cache" and "crash-midway" in docs/field-reports.md.
+
+These tests hold back all events of a kind while reconciles continue. That is harsher than production, where a reconcile
+waits until the cache contains the operator's own writes.
+"""
+
+import pytest
+from virtual.operator import OperatorKilled, pause_watch_events
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.runtime import MergePatch
+
+KINDS = [Job, NodeClaim, Node, CoreNode]
+
+
+def resync_repeatedly(cluster, seconds):
+    """Reconcile everything once per second, using whatever the caches contain."""
+    for _ in range(seconds):
+        cluster.operator.resync()
+        cluster.run(1)
+
+
+def created_jobs(cluster, name_part):
+    """Return the names of created Jobs that contain the given text."""
+    return [
+        write.name
+        for write in cluster.writes()
+        if write.verb == "create" and write.resource.endswith("jobs") and name_part in write.name
+    ]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-45", "FAULT-18", "FIELD-72")
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("leader_change", [False, True])
+def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_change):
+    cluster.machine()
+    cluster.run(1)
+    assert cluster.increase()
+    cluster.run(0.2)
+    (claim,) = cluster.claims()
+    with pause_watch_events(cluster.operator, kind):
+        resync_repeatedly(cluster, 10)
+        if leader_change:
+            cluster.kill()
+    if leader_change:
+        cluster.start()
+        with pause_watch_events(cluster.operator, kind):
+            resync_repeatedly(cluster, 10)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)
+    assert cluster.commands() == ["on"]
+    assert len(created_jobs(cluster, "startup")) == 1
+    assert cluster.target() == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-18", "FIELD-74")
+@pytest.mark.parametrize("kind", KINDS)
+def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.run(0.2)
+    with pause_watch_events(cluster.operator, kind):
+        resync_repeatedly(cluster, 20)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.power() == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-11", "FIELD-75")
+@pytest.mark.parametrize("seconds", [10, 60])
+def test_cached_deleted_claim_does_not_affect_its_replacement(cluster, seconds):
+    cluster.machine()
+    first = cluster.create_manual_claim("mine")
+    cluster.until("ready", lambda: cluster.phase(first) == "ready")
+    cluster.pod("app")
+    cluster.kill()
+    cluster.client.delete(NodeClaim, "mine", "lab")
+    operator = cluster.start()
+    operator.sync_caches()
+    operator.paused_kinds.add(NodeClaim)
+    remove_finalizers(cluster, first)
+    second = cluster.create_manual_claim("mine")
+    resync_repeatedly(cluster, seconds)
+    assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
+    assert [pod.name for pod in cluster.pods() if pod.name == "app" and not pod.deleting] == ["app"]
+    operator.paused_kinds.clear()
+    cluster.until("ready", lambda: cluster.phase(second) == "ready", within=900)
+    assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
+
+
+def remove_finalizers(cluster, claim):
+    """Remove the claim's finalizers so that its deletion completes."""
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-19", "FIELD-70")
+@pytest.mark.parametrize("what", ["a claim that came and went", "a node that flickered", "a Job that ended"])
+def test_missed_watch_events_do_not_change_the_result(cluster, what):
+    cluster.machine()
+    claim = cluster.ready()
+    with pause_watch_events(cluster.operator, NodeClaim, CoreNode, Job):
+        if what == "a claim that came and went":
+            brief = cluster.create_manual_claim("brief")
+            cluster.run(5)
+            cluster.client.delete(NodeClaim, brief.name, "lab")
+        elif what == "a node that flickered":
+            cluster.set_behaviour("m", kubelet_hung=True)
+            cluster.run(90)
+            assert cluster.node().condition("Ready").status == "Unknown"
+            cluster.set_behaviour("m", kubelet_hung=False)
+            cluster.until("Ready again", lambda: cluster.node().condition("Ready").status == "True")
+        else:
+            cluster.delete_claim(claim)
+            cluster.run(120)
+    cluster.run(1800)
+    if what == "a Job that ended":
+        assert cluster.phase(claim) == "gone"
+        assert cluster.commands() == ["on", "off"]
+    else:
+        assert cluster.phase(claim) == "ready"
+        assert cluster.slot().status.phase == "ready"
+        assert cluster.commands() == ["on"]
+
+
+def test_group_created_after_slot_and_claim_only_delays_startup(cluster):
+    cluster.operator.paused_kinds.add(Group)
+    cluster.machine(group="late")
+    claim = cluster.claim()
+    cluster.run(60)
+    assert cluster.commands() == []
+    cluster.group("late")
+    cluster.operator.paused_kinds.clear()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.commands() == ["on"]
+
+
+class CrashInjector:
+    """Crashes the operator after the server applies write number `at`, before the response arrives."""
+
+    def __init__(self, cluster, at):
+        self.crashed = False
+        self._left = at
+        self._cluster = cluster
+        self._restarted = False
+        cluster.operator.client.transport.after = self._after_request
+
+    def _after_request(self, method, _target, _body):
+        if method != "GET" and not self.crashed:
+            self._left -= 1
+            if self._left == 0:
+                self.crashed = True
+                raise OperatorKilled
+
+    def restart_if_crashed(self):
+        """Restart the operator if it has crashed, as its Deployment would."""
+        if self.crashed and not self._restarted:
+            self._restarted = True
+            self._cluster.restart()
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-65", "STATE-11", "FAULT-2", "FIELD-78")
+def test_operator_recovers_from_crash_after_any_write(cluster):
+    crashes, at = 0, 0
+    while crashes == at:
+        at += 1
+        name = f"m{at}"
+        cluster.machine(name)
+        cluster.run(1)
+        injector = CrashInjector(cluster, at)
+        _run_power_cycle(cluster, name, injector.restart_if_crashed)
+        crashes += injector.crashed
+        assert cluster.commands(name) == ["on", "off"], f"killed after write {at}"
+        assert cluster.power(name) == "off"
+        assert cluster.node(name) is None
+        assert not [key for key in cluster.slot(name).metadata.annotations if "/lock" in key]
+    assert crashes >= 25
+
+
+def _run_power_cycle(cluster, name, restart_if_crashed):
+    """Run one startup and shutdown, restarting the operator if it crashes."""
+    claim = cluster.claim(name)
+
+    def reached(phase):
+        def holds():
+            restart_if_crashed()
+            return cluster.phase(claim) == phase
+
+        return holds
+
+    cluster.until("ready", reached("ready"), within=1800, step=2)
+    cluster.delete_claim(claim)
+    cluster.until("gone", reached("gone"), within=1800, step=2)
+    cluster.until("off", lambda: restart_if_crashed() or cluster.slot(name).status.phase == "off", within=900)
+    cluster.run(60)
+    restart_if_crashed()
+    cluster.run(60)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-20", "STATE-85", "FAULT-3", "FIELD-80")
+def test_deadline_left_by_crash_does_not_fail_ready_claim(cluster):
+    cluster.machine()
+    claim = cluster.claim()
+    transport = cluster.operator.client.transport
+
+    def crash_on_deadline_removal(method, target, body):
+        if method == "PATCH" and "/nodeclaims/" in target and b'"deadlineAt":null' in body:
+            raise OperatorKilled
+
+    transport.before = crash_on_deadline_removal
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.refetch(claim).spec.deadline_at is not None
+    cluster.run(900)
+    cluster.restart()
+    cluster.run(60)
+    assert cluster.phase(claim) == "ready"
+    assert cluster.refetch(claim).spec.deadline_at is None
+    assert cluster.commands() == ["on"]

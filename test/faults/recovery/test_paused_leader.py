@@ -1,0 +1,107 @@
+"""The leader is paused with SIGSTOP during a startup and resumed after another process takes over."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+import subprocess
+import sys
+
+import pytest
+from harness.faults import matchers
+from harness.manager import LEASE_NAME
+
+from homelab_api.core import Lease
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(240), pytest.mark.slow]
+
+
+@pytest.fixture
+def start_manager_process(machine_harness, tmp_path):
+    """A function that starts a manager subprocess behind a proxy. Teardown kills every subprocess."""
+    with contextlib.ExitStack() as stack:
+
+        def start(proxy, lease=60):
+            log = stack.enter_context((tmp_path / "managers.log").open("ab"))
+            times = {name: getattr(machine_harness.pool.settings, name) for name in TIMING_SETTINGS}
+            process = subprocess.Popen(
+                [
+                    sys.executable,
+                    "-m",
+                    "homelab_autoscaler.cli",
+                    "manager",
+                    f"--kubeconfig={proxy.kubeconfig}",
+                    f"--namespace={machine_harness.pool.namespace}",
+                    f"--own-namespace={machine_harness.pool.namespace}",
+                    f"--lease-name={LEASE_NAME}",
+                    f"--lease-duration={lease}s",
+                    f"--renew-deadline={lease - 1}s",
+                    "--retry-period=200ms",
+                    "--grpc-address=",
+                    "--health-address=",
+                    "--metrics-address=",
+                    *(f"--{name.replace('_', '-')}={seconds}" for name, seconds in times.items()),
+                ],
+                stdout=log,
+                stderr=log,
+            )
+            stack.callback(process.wait, 20)
+            stack.callback(process.kill)
+            return process
+
+        yield start
+
+
+TIMING_SETTINGS = (
+    "job_timeout",
+    "monitor_poll",
+    "registration_wait",
+    "gate_timeout",
+    "deadline_slack",
+    "lock_timeout",
+    "off_settle",
+    "lease_silence",
+    "finalizer_poll",
+    "drain_pass",
+)
+
+
+def lease_transitions(scene):
+    return scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec.lease_transitions or 0
+
+
+@pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
+@pytest.mark.parametrize(
+    "reply",
+    [
+        pytest.param(matchers.adds_finalizer, id="of the finalizer"),
+        pytest.param(matchers.creates_job("startup"), id="of the Job"),
+    ],
+)
+def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process, reply):
+    """The leader is paused before it reads the response, so it resumes exactly between two writes."""
+    first = machine_harness.proxy()
+    stopped = start_manager_process(first, lease=6)
+    held = first.hold(reply, answered=True)
+    held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
+    claim = machine_harness.pool.claim(machine_harness.machine)
+    held.wait()
+    held.release()
+    before = lease_transitions(machine_harness)
+    start_manager_process(machine_harness.proxy())
+    machine_harness.pool.until("new leader elected", lambda: lease_transitions(machine_harness) > before)
+    machine_harness.until_phase(claim, "ready")
+    assert machine_harness.commands == ["on"]
+    asked = len(first.requests)
+
+    stopped.send_signal(signal.SIGCONT)
+
+    machine_harness.pool.until("it has ended", lambda: stopped.poll() is not None)
+    assert stopped.returncode != 0, "losing leadership must exit with an error"
+    late = [
+        entry for entry in first.requests[asked:] if entry.method != "GET" and entry.plural not in {"leases", "events"}
+    ]
+    assert [f"{entry.method} {entry.target}" for entry in late] == []
+    machine_harness.pool.delete_claim(claim)
+    machine_harness.until_off_and_idle()
+    assert machine_harness.commands == ["on", "off"]

@@ -1,0 +1,200 @@
+"""The operator moves, a second installation appears, a node is renamed, or only one node is always on.
+
+See docs/operations.md.
+"""
+
+from dataclasses import replace
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-3")]
+
+MACHINE_IDS = ("4c4c4544-0042-3510-8052-b4c04f4d3232", "9f1c2b7e5d3a4c68a0b1c2d3e4f50617")
+
+
+def move_operator(cluster, node):
+    cluster.assembly = replace(cluster.assembly, own_node=node)
+    return cluster.restart()
+
+
+def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
+    claim = cluster.claim(cluster.machine())
+    cluster.run(30)
+    move_operator(cluster, "node-m")
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.delete_claim(claim)
+    cluster.run(600)
+    assert "runs this manager" in cluster.condition(cluster.slot(), "Protected").message
+    assert cluster.commands() == ["on"]
+    move_operator(cluster, "host")
+    cluster.until("idle", lambda: is_off_and_idle(cluster), step=5)
+
+
+@pytest.mark.slow
+def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
+    claim = cluster.ready(cluster.machine())
+    cluster.pod("slow")
+    cluster.create_pdb("slow", {"app": "slow"})
+    cluster.delete_claim(claim)
+    booting = cluster.claim(cluster.machine("next"))
+    cluster.run(30)
+    cluster.restart().leadership.lease_uid = "of-another-namespace"
+    cluster.run(30)
+    assert cluster.condition(cluster.slot(), "Locked")
+    cluster.until(
+        "both operations finished",
+        lambda: is_off_and_idle(cluster) and cluster.phase(booting) == "ready",
+        within=600,
+        step=5,
+    )
+    assert (cluster.commands(), cluster.commands("next")) == (["on", "off"], ["on"])
+
+
+def start_second_installation(cluster, *machines, **pool):
+    cluster.namespace("attic")
+    cluster.client.create_json(Group, {"metadata": {"name": "pool"}, "spec": pool}, "attic")
+    for name in machines:
+        body = cluster.slot_body(name)
+        body["metadata"]["namespace"] = "attic"
+        cluster.client.create_json(Node, body, "attic")
+    return cluster.start_second_operator("attic")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("adopts", [False, True])
+def test_second_installation_ignores_machine_of_first_installation(cluster, adopts):
+    other = start_second_installation(
+        cluster, cluster.machine(), cluster.machine("theirs", on=True, declare=False), adoptRunningMachines=adopts
+    )
+    cluster.run(90)
+    claim = cluster.ready()
+    cluster.run(380)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "attic")
+    cluster.run(20)
+    assert (cluster.commands(), cluster.commands("theirs")) == (["on"], [] if adopts else ["off"])
+    assert not cluster.node().spec.unschedulable
+    assert 'in namespace "lab"' in cluster.condition(cluster.get(Node, "m", "attic"), "InvalidSlot").message
+
+    cluster.delete_claim(claim)
+    cluster.until("idle", lambda: is_off_and_idle(cluster), step=5)
+    assert (cluster.commands(), other.bugs) == (["on", "off"], [])
+
+
+@pytest.mark.slow
+def test_machine_claimed_by_two_installations_goes_to_one_and_then_powers_off(cluster):
+    start_second_installation(cluster, cluster.machine())
+    cluster.run(90)
+    for namespace in ("lab", "attic"):
+        body = {"metadata": {"name": "mine"}, "spec": {"slotRef": {"name": "m"}, "call": "Manual", "group": "pool"}}
+        cluster.client.create_json(NodeClaim, body, namespace)
+    cluster.run(900)
+    claims = {claim.phase: claim for claim in cluster.client.list(NodeClaim).items}
+    assert claims.keys() == {"ready", "failed"}
+    assert f'in namespace "{claims["ready"].namespace}"' in claims["failed"].status.message
+    assert "off" not in cluster.commands()
+    assert not cluster.node().spec.unschedulable
+
+    cluster.client.delete(NodeClaim, "mine", claims["ready"].namespace)
+    cluster.until(
+        "finalizers removed",
+        lambda: not any(other.committed for other in cluster.client.list(NodeClaim).items),
+        step=10,
+    )
+    assert cluster.power() == "off"
+
+
+def test_running_machine_moves_to_other_installation_when_label_is_removed(cluster):
+    cluster.ready(cluster.machine())
+    cluster.kill()
+    start_second_installation(cluster, "m", adoptRunningMachines=True)
+    cluster.run(30)
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {names.LABEL_NAMESPACE: None}}}))
+    cluster.until("adopted", lambda: cluster.get(Node, "m", "attic").status.phase == "ready", within=400)
+    assert (cluster.node().metadata.labels[names.LABEL_NAMESPACE], cluster.commands()) == ("attic", ["on"])
+
+
+def update_slot_node_name(cluster):
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
+
+
+@pytest.mark.slow
+def test_machine_that_boots_under_new_name_is_powered_off_until_slot_is_updated(cluster):
+    cluster.rename_node(cluster.machine(), "node-new")
+    claim = cluster.claim()
+    cluster.until("off", lambda: cluster.phase(claim) == "failed" and is_off_and_idle(cluster), step=10)
+    update_slot_node_name(cluster)
+    cluster.ready()
+    assert cluster.commands() == ["on", "off", "on"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("wanted", [False, True])
+def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, wanted):
+    claim = cluster.ready(cluster.machine(says=MACHINE_IDS))
+    cluster.rename_node("m", "node-new")
+    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=120)
+    cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", step=10)
+    cluster.run(60)
+    condition = cluster.condition(cluster.slot(), "NeedsHuman")
+    assert (condition.reason, '"node-new"' in condition.message, cluster.power()) == ("NodeRenamed", True, "up")
+    if not wanted:
+        failing_claim = cluster.claim()
+        cluster.until("claim failed", lambda: cluster.phase(failing_claim) == "failed", step=20)
+        cluster.run(60)
+        assert job_commands(cluster) == ["on"]
+
+    update_slot_node_name(cluster)
+    if wanted:
+        cluster.ready(call=Call.MANUAL)
+    cluster.run(200)
+    assert job_commands(cluster) == (["on"] if wanted else ["on", "off"])
+    assert not cluster.condition(cluster.slot(), "NeedsHuman")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("named_by_mistake", [False, True])
+def test_single_node_outside_pools_runs_all_jobs(cluster, named_by_mistake):
+    move_operator(cluster, "host")
+    cluster.group(adoptRunningMachines=True)
+    if named_by_mistake:
+        cluster.client.create_json(Node, cluster.slot_body("last", kubernetesNodeName="host"), "lab")
+    machines = [cluster.machine(name) for name in ("a1", "a2", "a3")]
+    claims = [cluster.ready(name) for name in machines]
+    ran_on = {pod.spec.node_name for pod in cluster.pods()}
+    for claim in claims:
+        cluster.delete_claim(claim)
+    cluster.run(10)
+    assert ran_on == {pod.spec.node_name for pod in cluster.pods()} == {"host"}
+    cluster.until("idle", lambda: all(is_off_and_idle(cluster, name) for name in machines), step=5)
+    assert [node.name for node in cluster.client.list(CoreNode).items] == ["host"]
+    if named_by_mistake:
+        slot = cluster.slot("last")
+        assert cluster.condition(slot, "Protected")
+        cluster.client.delete(Node, "last", "lab")
+        cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
+        cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
+
+
+def cordon_host(cluster, unschedulable):
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": unschedulable}}))
+
+
+@pytest.mark.slow
+def test_power_jobs_wait_while_only_host_is_cordoned_and_run_afterwards(cluster):
+    stopping_claim = cluster.ready(cluster.machine())
+    cordon_host(cluster, True)
+    cluster.delete_claim(stopping_claim)
+    starting_claim = cluster.claim(cluster.machine("dark"))
+    cluster.run(1800)
+    assert (cluster.commands(), cluster.commands("dark"), cluster.phase(starting_claim)) == (["on"], [], "failed")
+    assert cluster.condition(cluster.slot(), "NeedsHuman")
+    cordon_host(cluster, False)
+    cluster.ready("dark")
+    cluster.until("idle", lambda: is_off_and_idle(cluster), within=2100, step=10)

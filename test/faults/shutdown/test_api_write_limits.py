@@ -1,0 +1,51 @@
+"""Upper limits on API writes, because each extra write is repeated for every machine and shutdown.
+
+Leases, Events, evictions and the Group status, which many machines share, are not counted.
+"""
+
+import pytest
+
+pytestmark = pytest.mark.faults
+MANAGER = "system:serviceaccount:homelab:manager"
+UNCOUNTED_RESOURCES = {"leases", "events", "groups"}
+
+
+def counted_writes(cluster, since):
+    """Return a description of each counted operator write after revision `since`."""
+    return [
+        f"{write.verb} {write.resource} {write.name} {write.subresource}"
+        for write in cluster.writes(since)
+        if write.user == MANAGER and write.resource not in UNCOUNTED_RESOURCES and write.subresource != "eviction"
+    ]
+
+
+@pytest.mark.slow
+def test_shutdown_takes_at_most_sixteen_writes_including_job_dry_run(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.run(60)
+    dry_runs = []
+    transport = cluster.operator.client.transport
+    transport.after = lambda method, target, body: (
+        dry_runs.append(target) if method == "POST" and "dryRun" in target else None
+    )
+    since = cluster.plane.server.store.revision
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.run(60)
+    shutdown = counted_writes(cluster, since)
+    assert len(shutdown) + len(dry_runs) <= 16, [*shutdown, *dry_runs]
+
+
+@pytest.mark.requirement("FIELD-10")
+def test_slot_status_writes_do_not_conflict_with_operators_own_writes(cluster):
+    cluster.machine()
+    cluster.run(5)
+    transport, sent = cluster.operator.client.transport, []
+    transport.writes.clear()
+    transport.after = lambda method, target, body: sent.append(target) if "/nodes/m/status" in target else None
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert len(sent) == sum(write.endswith("/nodes/m/status") for write in transport.writes) > 0

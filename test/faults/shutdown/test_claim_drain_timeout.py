@@ -1,0 +1,144 @@
+"""A claim's `spec.drainTimeout` overrides the pool's. A running drain can only be shortened.
+
+The pool's drain timeout is 3 minutes. A PodDisruptionBudget protects the pod, so only a timeout ends the drain.
+"""
+
+from datetime import timedelta
+
+import pytest
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook, is_job_creation
+
+from homelab_api.core import Pod, VolumeAttachment
+from homelab_api.v2alpha1 import NodeClaim, Reason, SlotCondition
+from homelab_autoscaler.claim.create import ClaimFactory
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+POOL_DRAIN_SECONDS = 180
+
+
+@pytest.fixture
+def busy_claim(cluster):
+    """Return a ready claim whose node runs a pod that cannot be evicted."""
+    cluster.group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": False})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("keep", {"app": "app"})
+    return claim
+
+
+def end_claim(cluster, claim, seconds=None):
+    """Delete the claim as the operator does when a schedule window closes or a kill switch is set."""
+    limit = None if seconds is None else timedelta(seconds=seconds)
+    factory = ClaimFactory(cluster.client, cluster.clock, cluster.settings)
+    assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
+
+
+def set_drain_timeout(cluster, claim, value):
+    cluster.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"spec": {"drainTimeout": value}}))
+
+
+def wait_for_power_off(cluster):
+    """Wait for the power-off command and return the elapsed seconds."""
+    return cluster.until("off", lambda: "off" in cluster.commands(), within=3600)
+
+
+def assert_shutdown_completes(cluster, claim):
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+    last = cluster.slot().status.last_claim
+    assert last.reason == "ScheduleEnded"
+    assert last.withdrawn_at is not None
+    assert last.withdrawn_at < last.finished_at
+
+
+@pytest.mark.requirement("CLAIM-158")
+@pytest.mark.parametrize(("limit", "least", "most"), [(None, 170, 200), (600, 590, 620), (60, 50, 80), (0, 0, 3)])
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.matrix
+def test_drain_uses_timeout_of_claim(cluster, busy_claim, limit, least, most, restarts):
+    end_claim(cluster, busy_claim, limit)
+    if restarts:
+        cluster.run(1)
+        cluster.restart()
+    assert least <= wait_for_power_off(cluster) + restarts <= most
+    assert_shutdown_completes(cluster, busy_claim)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-158")
+@pytest.mark.parametrize("force", [False, True])
+def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim, force):
+    cluster.group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": force})
+    body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
+    cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": body}, None)
+    cordoned = []
+    RequestHook(cluster, is_job_creation, action=lambda: cordoned.append(cluster.node().spec.unschedulable))
+    end_claim(cluster, busy_claim, 0)
+    assert wait_for_power_off(cluster) <= 3
+    assert cordoned == [True]
+    pod_writes = [write for write in cluster.writes() if write.resource == "pods" and write.name == "app"]
+    assert [write.verb for write in pod_writes if "manager" in write.user] == (["delete"] if force else [])
+    (message,) = [entry.message for entry in cluster.reported if entry.reason == "DrainForced"]
+    assert "lab/app" in message
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-159")
+@pytest.mark.parametrize("who", ["a kill switch", "a user"])
+@pytest.mark.parametrize("first", [None, 3600])
+def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, who, first):
+    end_claim(cluster, busy_claim, first)
+    cluster.run(60)
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert "lab/app" in blocked.message
+    assert "off" not in cluster.commands()
+    if who == "a user":
+        set_drain_timeout(cluster, busy_claim, "0s")
+    else:
+        end_claim(cluster, busy_claim, 0)
+    assert wait_for_power_off(cluster) <= 3
+    assert_shutdown_completes(cluster, busy_claim)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-159")
+@pytest.mark.parametrize("later", ["1h", None])
+@pytest.mark.parametrize("first", [None, 60])
+def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, first, later):
+    end_claim(cluster, busy_claim, first)
+    cluster.run(5)
+    set_drain_timeout(cluster, busy_claim, later)
+    cluster.run(5)
+    cluster.restart()
+    expected = first or POOL_DRAIN_SECONDS
+    assert expected - 10 <= wait_for_power_off(cluster) + 10 <= expected + 20
+    assert_shutdown_completes(cluster, busy_claim)
+
+
+@pytest.mark.slow
+def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
+    set_drain_timeout(cluster, busy_claim, "0s")
+    cluster.run(30)
+    set_drain_timeout(cluster, busy_claim, None)
+    end_claim(cluster, busy_claim)
+    assert wait_for_power_off(cluster) >= POOL_DRAIN_SECONDS - 10
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-158")
+def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):
+    """A pod that arrives after the pool's timeout but within the claim's still delays the power-off."""
+    end_claim(cluster, busy_claim, 600)
+    cluster.run(300)
+    injection = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
+    cluster.client.delete(Pod, "app", "lab")
+    wait_for_power_off(cluster)
+    assert injection.triggered
+    messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
+    assert any("lab/late" in message for message in messages)
+    assert_shutdown_completes(cluster, busy_claim)

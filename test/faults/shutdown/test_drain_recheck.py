@@ -1,0 +1,361 @@
+"""The uncached check before a power-off verifies again that the node is drained.
+
+The node can change while the shutdown Job is suspended: a pod arrives, the cordon is removed or the Node object is
+replaced. Each change resumes the drain, and the drain timeout still applies.
+"""
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook, is_job_creation
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+OPERATOR_USER = "*homelab:manager"
+
+
+def patch_node(cluster, **body):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(body))
+
+
+def uncordon(cluster, *, remove_markers=False):
+    annotations = {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: None}}} if remove_markers else {}
+    taints = {"taints": []} if remove_markers else {}
+    patch_node(cluster, spec={"unschedulable": None, **taints}, **annotations)
+
+
+def block_evictions(cluster):
+    """Deny all evictions, as a PodDisruptionBudget that allows no disruption does."""
+    cluster.plane.server.faults.add(Fault(kind="too-many-requests", subresource="eviction", user=OPERATOR_USER))
+
+
+def was_evicted(cluster, name):
+    """Return True if the operator evicted or deleted the pod."""
+    return any(
+        write.resource == "pods"
+        and write.name == name
+        and "manager" in write.user
+        and write.verb in {"create", "delete"}
+        for write in cluster.writes()
+    )
+
+
+def start_shutdown(cluster, **group):
+    cluster.group(**group)
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.delete_claim(claim)
+    return claim
+
+
+def assert_shutdown_completes(cluster, claim):
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.requirement("FAULT-81", "FIELD-150", "FIELD-184")
+@pytest.mark.parametrize("opened", ["still cordoned", "uncordoned", "uncordoned and untainted"])
+@pytest.mark.parametrize("killed", [True, False])
+def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, killed, opened):
+    claim = start_shutdown(cluster)
+
+    def add_late_pod():
+        if opened != "still cordoned":
+            uncordon(cluster, remove_markers="untainted" in opened)
+        cluster.pod("late")
+
+    injection = RequestHook(cluster, is_job_creation, action=None if killed else add_late_pod, kills=killed)
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    if killed:
+        cluster.kill()
+        add_late_pod()
+        cluster.run(20)
+        cluster.start()
+    cluster.until("off", lambda: "off" in cluster.commands())
+    assert was_evicted(cluster, "late")
+    assert "late" not in [pod.name for pod in cluster.pods()]
+    assert_shutdown_completes(cluster, claim)
+    last_claim = cluster.slot().status.last_claim
+    assert last_claim is not None
+    assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1"], (
+        "resuming the drain must not count as an attempt"
+    )
+    if not killed:
+        messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
+        assert any(("not cordoned" if "untainted" in opened else "lab/late") in message for message in messages)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-81")
+def test_job_deleted_to_resume_drain_does_not_count_as_attempt(cluster):
+    claim = start_shutdown(cluster)
+    injection = RequestHook(cluster, is_job_creation, action=lambda: (cluster.pod("late"), block_evictions(cluster)))
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    cluster.run(60)
+    assert cluster.jobs() == [job for job in cluster.jobs() if "startup" in job.name]
+    assert cluster.refetch(claim).status.shutdown_attempts == 0
+    assert "lab/late" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
+    cluster.until("off", lambda: "off" in cluster.commands(), within=300)
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
+    assert_shutdown_completes(cluster, claim)
+
+
+def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
+    cluster.machine(on=True)
+    injection = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    cluster.until("off", lambda: "off" in cluster.commands())
+    assert was_evicted(cluster, "late")
+    assert '"attempts":1' in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["off"]
+
+
+@pytest.mark.slow
+def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
+    cluster.group(drain={"timeout": "17m", "force": True})
+    cluster.machine(on=True)
+    cluster.until("it joins", lambda: cluster.node() is not None)
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.until("off", lambda: "off" in cluster.commands())
+    assert [job.name for job in cluster.jobs()] == ["m-shutdown-1"]
+    assert "ShutdownAttemptLimitReached" not in cluster.reasons()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("force", [True, False])
+def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster, force):
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
+    cluster.pod("app")
+    block_evictions(cluster)
+    started = cluster.seconds
+    cluster.until("off", lambda: "off" in cluster.commands())
+    assert 170 <= cluster.seconds - started <= 200
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("force", [True, False])
+def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster, force):
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
+    injection = RequestHook(cluster, is_job_creation, kills=True)
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    cluster.kill()
+    cluster.pod("late")
+    block_evictions(cluster)
+    cluster.run(400)
+    cluster.start()
+    cluster.until("off", lambda: "off" in cluster.commands(), within=60)
+    assert was_evicted(cluster, "late") is force, "drain.force also applies to the late pod"
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("who", ["a person", "the autoscaler"])
+def test_drain_accepts_existing_cordon(cluster, who):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    taints = [{"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}] if "auto" in who else []
+    patch_node(cluster, spec={"unschedulable": True, "taints": taints})
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=60)
+    assert was_evicted(cluster, "app")
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("moment", ["before the drain", "between Job and release"])
+def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
+    cluster.machine()
+    claim = cluster.ready()
+    if moment == "before the drain":
+        cluster.kill()
+        cluster.client.delete(CoreNode, "node-m")
+        cluster.start()
+        cluster.delete_claim(claim)
+    else:
+        cluster.delete_claim(claim)
+        RequestHook(cluster, is_job_creation, action=lambda: cluster.client.delete(CoreNode, "node-m"))
+    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+
+
+@pytest.mark.slow
+def test_shutdown_does_not_wait_for_pods_when_kubelet_stops_before_unsuspend(cluster):
+    claim = start_shutdown(cluster)
+    injection = RequestHook(cluster, is_job_creation, kills=True)
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    cluster.kill()
+    cluster.pod("late")
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(120)
+    cluster.start()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
+    assert cluster.power() == "off"
+
+
+def test_node_replaced_before_unsuspend_is_drained_too(cluster):
+    claim = start_shutdown(cluster)
+
+    def replace():
+        old = cluster.raw("", "nodes", "node-m", "")
+        cluster.client.delete(CoreNode, "node-m")
+        metadata = {"name": "node-m", "labels": old["metadata"]["labels"]}
+        spec = {"providerID": old["spec"]["providerID"]}
+        cluster.client.create_json(CoreNode, {"metadata": metadata, "spec": spec}, None)
+        status = MergePatch({"status": old["status"]})
+        cluster.client.patch(CoreNode, "node-m", None, status, subresource="status")
+        cluster.pod("late")
+
+    RequestHook(cluster, is_job_creation, action=replace)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=360)
+    assert was_evicted(cluster, "late")
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-151")
+def test_uncordon_during_drain_is_reverted_and_reported(cluster):
+    claim = start_shutdown(cluster)
+    cluster.pod("app")
+    block_evictions(cluster)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    uncordon(cluster)
+    cluster.run(3)
+    assert cluster.node().spec.unschedulable
+    events = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
+    assert len(events) == 1
+    assert "node-m" in events[0].message
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-151")
+def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": True})
+    cluster.pod("app")
+    block_evictions(cluster)
+    started = cluster.seconds
+    while "off" not in cluster.commands():
+        assert cluster.seconds - started < 210, cluster.describe()
+        uncordon(cluster, remove_markers=True)
+        cluster.run(7)
+    assert cluster.seconds - started >= 170
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.requirement("FAULT-82")
+def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
+    fault = Fault(
+        kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen"
+    )
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.group(drain={"timeout": "3m", "force": True})
+    cluster.plane.server.faults.add(fault)
+    cluster.delete_claim(claim)
+    started = cluster.seconds
+    while "off" not in cluster.commands():
+        assert cluster.seconds - started < 210, cluster.describe()
+        cluster.run(40)
+        if "off" not in cluster.commands():
+            assert "nodes are frozen" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
+        cluster.restart()
+    assert cluster.seconds - started >= 170
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-153")
+@pytest.mark.parametrize("code", [403, 422, 429, 500])
+@pytest.mark.parametrize("force", [True, False])
+def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code, force):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.group(drain={"timeout": "3m", "force": force})
+    cluster.plane.server.faults.add(
+        Fault(kind="error", code=code, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
+    )
+    cluster.delete_claim(claim)
+    started = cluster.seconds
+    cluster.run(2)
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert blocked.reason == "CordonRefused"
+    assert "nodes are frozen" in blocked.message
+    cluster.run(160)
+    assert not was_evicted(cluster, "app"), "a pod evicted from an uncordoned node could return to it"
+    cluster.until("off", lambda: "off" in cluster.commands(), within=60)
+    assert 170 <= cluster.seconds - started <= 200
+    assert was_evicted(cluster, "app") is force
+    (event,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
+    assert "nodes are frozen" in event.message
+    assert "lab/app" in event.message
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_cordon_is_retried_soon_after_denial_ends(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    rule = cluster.plane.server.faults.add(
+        Fault(kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
+    )
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert cluster.commands() == ["on"]
+    cluster.plane.server.faults.remove(rule)
+    cluster.until("off", lambda: "off" in cluster.commands(), within=30)
+    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert_shutdown_completes(cluster, claim)
+
+
+@pytest.mark.parametrize("killed", [True, False])
+def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, killed):
+    start_shutdown(cluster)
+
+    def promote():
+        patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
+
+    injection = RequestHook(cluster, is_job_creation, action=None if killed else promote, kills=killed)
+    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    if killed:
+        cluster.kill()
+        promote()
+        cluster.start()
+    cluster.run(300)
+    assert cluster.commands() == ["on"]
+    assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED)
+    assert not cluster.node().spec.unschedulable
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
+    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
+
+
+@pytest.mark.requirement("FIELD-156")
+def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
+    cluster.machine()
+    cluster.operator.paused_kinds.add(CoreNode)
+    claim = cluster.claim()
+    cluster.until("it registers", lambda: cluster.node() is not None)
+    cluster.run(10)
+    cluster.pod("app", labels={"app": "db"})
+    cluster.create_pdb("keep", {"app": "db"})
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert cluster.node().spec.unschedulable
+    assert "off" not in cluster.commands()
+    job_writes = [write for write in cluster.writes() if write.resource == "jobs" and "shutdown" in str(write.name)]
+    assert job_writes == [], "no Job may be created while the uncached check would reject it"
+    cluster.until("drain timed out", lambda: "off" in cluster.commands(), within=400)
+    cluster.operator.paused_kinds.clear()
+    cluster.until("idle", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]

@@ -1,0 +1,127 @@
+"""Drains with pods that are unmanaged, do not terminate, or cannot be evicted or deleted."""
+
+import pytest
+from virtual.queries import is_off_and_idle
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+MANAGER = "*homelab:manager"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-157", "FAULT-80")
+@pytest.mark.parametrize("kind", ["unmanaged", "held by a finalizer"])
+def test_pod_with_stopped_containers_does_not_block_drain(cluster, kind):
+    """An unmanaged pod is evicted like any other. A finalizer keeps only the Pod object, not its containers."""
+    cluster.group(drain={"timeout": "3m", "force": True})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("workload")
+    if kind != "unmanaged":
+        pod = cluster.client.list(Pod).items[-1]
+        add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
+        cluster.client.patch(Pod, "workload", pod.namespace, add_finalizer)
+    cluster.delete_claim(claim)
+    took = cluster.until("off", lambda: cluster.power() == "off")
+    assert took <= 60
+    assert "DrainForced" not in cluster.reasons("m"), "a drain waits only for containers to stop"
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+    if kind != "unmanaged":
+        left = cluster.get(Pod, "workload", "default")
+        assert left is None or left.metadata.finalizers == ["example.org/backup"], (
+            "a foreign finalizer is not taken off"
+        )
+
+
+def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="app=db is frozen"):
+    """Deny the operator all evictions, and the deletion of the pods named in `deletions`."""
+    faults = cluster.plane.server.faults
+    if evictions:
+        faults.add(Fault(kind="error", code=code, subresource="eviction", user=MANAGER, message=message))
+    for name in deletions:
+        rule = {"verb": "delete", "resource": "/pods", "name": name, "user": MANAGER, "message": message}
+        faults.add(Fault(kind="error", code=code, **rule))
+
+
+@pytest.mark.requirement("FAULT-82", "FIELD-152")
+@pytest.mark.parametrize("code", [403, 422, 429, 500])
+def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cluster, code):
+    cluster.group(drain={"timeout": "30s", "force": True})
+    cluster.machine()
+    claim = cluster.ready()
+    for name in ("db", "web"):
+        cluster.pod(name)
+    deny_pod_removal(cluster, code, deletions=["db"])
+    cluster.delete_claim(claim)
+    began = cluster.seconds
+    cluster.run(20)
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert "lab/db" in blocked.message
+    assert "lab/web" in blocked.message
+    assert "they are deleted" not in blocked.message, "no deletion has been attempted yet"
+    cluster.until("off", lambda: "off" in cluster.commands(), within=60)
+    assert cluster.seconds - began <= 40
+    (event,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
+    assert "lab/db: past the drain limit, and its deletion was refused: app=db is frozen" in event.message
+    assert "lab/web: past the drain limit" in event.message
+    web = next((pod for pod in cluster.pods() if pod.name == "web"), None)
+    assert web is None or web.deleting, "the other pod is deleted despite the denial"
+    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_drain_without_force_ends_without_deleting_pods_whose_eviction_is_denied(cluster):
+    cluster.group(drain={"timeout": "30s", "force": False})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("db")
+    deny_pod_removal(cluster, 403)
+    cluster.delete_claim(claim)
+    cluster.run(20)
+    assert "app=db is frozen" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
+    cluster.until("off", lambda: "off" in cluster.commands(), within=30)
+    assert not [write for write in cluster.writes() if write.verb == "delete" and write.name == "db"]
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
+def test_one_denied_eviction_does_not_block_other_evictions(cluster):
+    cluster.group(drain={"timeout": "3m", "force": True})
+    cluster.machine()
+    claim = cluster.ready()
+    for name in ("a", "db", "web"):
+        cluster.pod(name)
+    rule = {"kind": "error", "code": 403, "subresource": "eviction", "user": MANAGER}
+    cluster.plane.server.faults.add(Fault(name="db", **rule))
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert [pod.name for pod in cluster.pods() if pod.spec.node_name == "node-m"] == ["db"]
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+
+
+@pytest.mark.slow
+def test_pod_stuck_terminating_is_reported_and_blocks_drain_only_until_timeout(cluster):
+    """The deletion is accepted, but the kubelet never completes it."""
+    cluster.group(drain={"timeout": "3m", "force": True})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("stuck")
+    add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
+    cluster.client.patch(Pod, "stuck", "lab", add_finalizer)
+    cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
+    cluster.delete_claim(claim)
+    began = cluster.seconds
+    cluster.run(90)
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert "lab/stuck: it should have ended by" in blocked.message
+    assert "example.org/backup" in blocked.message
+    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
+    assert cluster.seconds - began <= 190
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")

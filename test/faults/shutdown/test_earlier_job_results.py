@@ -1,0 +1,49 @@
+"""A Job result that is processed late must be attributed to the right boot and time."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import is_off_and_idle
+from virtual.request_hooks import RequestHook, is_job_creation
+
+from homelab_autoscaler.runtime import Request
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+
+pytestmark = pytest.mark.faults
+
+
+def run_job_monitor(cluster):
+    """Run the Job monitor for the slot now, with an up-to-date cache."""
+    cluster.operator.sync_caches()
+    cluster.operator.reconcilers["operation"].reconcile(Request(NAMESPACE, "m"))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-58")
+@pytest.mark.parametrize("dead", [False, True], ids=["machine joined", "machine never joined"])
+def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(cluster, dead):
+    cluster.machine()
+    cluster.delete_claim(cluster.ready())
+    cluster.until("idle", lambda: is_off_and_idle(cluster))
+    cluster.set_behaviour("m", join_refused=dead)
+    claim = cluster.claim() if dead else cluster.ready()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on", "off", "on"])
+    fault = RequestHook(cluster, is_job_creation, action=lambda: run_job_monitor(cluster))
+    cluster.delete_claim(claim)
+    cluster.until("the second shutdown's Job is made", lambda: fault.triggered)
+    assert PendingShutdown.read(cluster.slot()).is_pending
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off", "on", "off"]
+    cluster.until("idle", lambda: is_off_and_idle(cluster), within=60)
+    assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1", "m-shutdown-2"]
+
+
+def test_power_requested_at_is_the_unsuspend_time_after_crash(cluster):
+    cluster.machine(boot_seconds=2000)
+    claim = cluster.claim()
+    fault = RequestHook(cluster, lambda method, target, body: method == "PATCH" and b"suspend" in body, kills=True)
+    cluster.until("the operator crashes after unsuspending", lambda: fault.triggered)
+    unsuspended_at = cluster.clock.now()
+    cluster.run(120)
+    cluster.restart()
+    cluster.until("powerRequestedAt is set", lambda: cluster.refetch(claim).status.power_requested_at)
+    assert abs((cluster.refetch(claim).status.power_requested_at - unsuspended_at).total_seconds()) <= 2

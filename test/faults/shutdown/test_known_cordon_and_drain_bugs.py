@@ -1,0 +1,263 @@
+"""Orphaned cordons, stale locks and drains that never end.
+
+Reproduces bug reports of other projects. See "lock", "cordon" and "drain-pdb" in docs/field-reports.md.
+"""
+
+import pytest
+from virtual.third_parties import add_foreign_lock
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
+
+
+def cordon(cluster):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
+
+
+def uncordon(cluster):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": None}}))
+
+
+def lock_annotations(cluster):
+    return {key for key in cluster.slot().metadata.annotations if "lock" in key}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
+@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
+def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, kind):
+    cluster.machine()
+    cluster.run(1)
+    add_foreign_lock(cluster, kind, 300)
+    claim = cluster.claim()
+    cluster.run(298)
+    assert cluster.commands() == []
+    assert cluster.phase(claim) == "pending"
+    assert "ScaleUpDeferred" in cluster.reasons()
+    cluster.until("on", lambda: cluster.commands() == ["on"], within=5)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert lock_annotations(cluster) == set()
+
+
+@pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
+def test_lock_of_previous_leader_is_taken_over_immediately(cluster):
+    cluster.machine()
+    cluster.run(1)
+    add_foreign_lock(cluster, "scale-down", 300, "manager-0/0", lease=cluster.operator.leadership.lease_uid)
+    cluster.claim()
+    cluster.run(5)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.requirement("CLAIM-160", "FIELD-88")
+def test_aborted_shutdown_uncordons_before_unlocking(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    since = cluster.plane.server.store.revision
+    next_claim = cluster.create_manual_claim("again")
+    cluster.until("wanted again", lambda: not cluster.node().spec.unschedulable, within=10)
+    cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
+    assert cluster.node().spec.taints == []
+    assert cluster.commands() == ["on"]
+    operator_writes = [
+        write for write in cluster.writes(since) if "homelab" in write.user and write.name in {"m", "node-m"}
+    ]
+    uncordoned = next(index for index, write in enumerate(operator_writes) if write.name == "node-m")
+    unlocked = [index for index, write in enumerate(operator_writes) if write.name == "m" and not write.subresource]
+    assert uncordoned < unlocked[-1]
+    assert lock_annotations(cluster) == set()
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-89")
+@pytest.mark.parametrize("change", ["claimed again", "still unwanted"])
+def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    cluster.kill()
+    if change == "claimed again":
+        next_claim = cluster.create_manual_claim("again")
+    cluster.run(30)
+    cluster.start()
+    if change == "claimed again":
+        cluster.run(5)
+        assert not cluster.node().spec.unschedulable
+        cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
+        assert cluster.commands() == ["on"]
+    else:
+        cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+        assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.requirement("CLAIM-67", "CLAIM-235", "FIELD-91")
+def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
+    cluster.machine()
+    claim = cluster.claim()
+    cluster.until("it registers", lambda: cluster.node() is not None)
+    cordon(cluster)
+    cluster.run(120)
+    assert cluster.phase(claim) == "booting"
+    assert cluster.node().spec.unschedulable
+    condition = next(entry for entry in cluster.slot().status.conditions if entry.type == SlotCondition.USABLE)
+    assert "cordon" in condition.message
+    uncordon(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+
+
+@pytest.mark.requirement("CLAIM-84", "CLAIM-155", "STATE-130")
+def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
+    cluster.machine()
+    cluster.group(deleteNodeObjects=False)
+    claim = cluster.claim()
+    cluster.until("it registers", lambda: cluster.node() is not None)
+    cordon(cluster)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=300)
+    assert "cordon" in cluster.refetch(claim).status.message
+    cluster.until("off", lambda: cluster.power() == "off")
+    cluster.run(60)
+    assert cluster.node().spec.unschedulable
+    assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-92")
+@pytest.mark.parametrize("drained", [False, True])
+def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, drained):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cordon(cluster)
+    if drained:
+        pod = next(entry for entry in cluster.pods() if entry.name == "app")
+        cluster.client.evict(pod)
+    for _ in range(10):
+        cluster.operator.resync()
+        cluster.run(60)
+    assert cluster.node().spec.unschedulable
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "booting"
+    assert cluster.commands() == ["on"]
+    uncordon(cluster)
+    cluster.run(5)
+    assert cluster.slot().status.phase == "ready"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-79", "FIELD-93")
+def test_drain_blocked_by_pdb_reports_the_pod(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    slot = cluster.slot()
+    assert slot.status.phase == "draining"
+    condition = cluster.condition(slot, SlotCondition.DRAIN_BLOCKED)
+    assert "lab/app" in condition.message
+    assert "disruption budget" in condition.message
+    since = cluster.plane.server.store.revision
+    cluster.run(60)
+    assert not [write for write in cluster.writes(since) if write.subresource == "status" and write.name == "m"]
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
+def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine()
+    first = cluster.ready()
+    cluster.delete_claim(first)
+    cluster.until("gone", lambda: cluster.phase(first) == "gone")
+    assert cluster.node().spec.unschedulable
+    second = cluster.claim()
+    cluster.until("booting", lambda: cluster.power() == "booting")
+    cluster.run(20)
+    assert cluster.phase(second) == "booting", "the stale Node must not make the claim ready"
+    cluster.until("ready", lambda: cluster.phase(second) == "ready")
+    node = cluster.node()
+    assert not node.spec.unschedulable
+    assert node.spec.taints == []
+    assert names.ANNOTATION_CORDONED_BY not in node.metadata.annotations
+
+
+@pytest.mark.slow
+def test_running_kubelet_without_node_fails_one_boot_then_recovers(cluster):
+    cluster.machine(on=True)
+    cluster.until("it joins", lambda: cluster.node() is not None)
+    cluster.kill()
+    cluster.client.delete(CoreNode, "node-m")
+    cluster.start()
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
+    assert "did not register" in cluster.refetch(claim).status.message
+    cluster.until("off", lambda: cluster.power() == "off", within=300)
+    cluster.run_autoscaler(1, 300)
+    assert cluster.power() == "up"
+    assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-39", "FIELD-95")
+def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(90)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
+@pytest.mark.parametrize("force", [True, False])
+@pytest.mark.parametrize("what", ["claim", "slot"])
+def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, force, what):
+    cluster.group(drain={"timeout": "3m", "force": force})
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    began = cluster.seconds
+    if what == "claim":
+        cluster.delete_claim(claim)
+    else:
+        cluster.client.delete(Node, "m", "lab")
+    cluster.until("the command is sent", lambda: "off" in cluster.commands())
+    assert 179 <= cluster.seconds - began <= 200
+    assert cluster.reasons().count("DrainForced") == 1
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-97")
+def test_api_error_during_drain_does_not_count_as_drained(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    cluster.plane.server.faults.add(Fault(kind="error", verb="list", resource="pods", user="*manager*"))
+    cluster.delete_claim(claim)
+    cluster.run(600)
+    assert cluster.commands() == ["on"]
+    assert cluster.phase(claim) == "ready"
+    cluster.plane.server.faults.clear()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.commands() == ["on", "off"]
+    assert "DrainForced" not in cluster.reasons()

@@ -1,0 +1,114 @@
+"""The operator crashes at each write of a shutdown, and a pod arrives while there is no leader.
+
+The next leader must evict or delete that pod before it sends the power-off command.
+"""
+
+from dataclasses import dataclass
+
+import pytest
+from virtual.cluster import VirtualCluster
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
+
+
+@dataclass
+class CrashAtWrite:
+    """Crash the operator before or after write number `at`, counted from now."""
+
+    cluster: VirtualCluster
+    at: int
+    before: bool
+    write_count: int = 0
+    crashed: bool = False
+
+    def __post_init__(self):
+        transport = self.cluster.operator.client.transport
+        if self.before:
+            transport.before = self._count
+        else:
+            transport.after = self._count
+
+    def _count(self, method, target, body):
+        if method == "GET" or "/leases/" in target:
+            return
+        self.write_count += 1
+        if self.write_count == self.at:
+            self.crashed = True
+            raise OperatorKilled
+
+
+def add_late_pod(cluster, *, uncordon):
+    """Bind a new pod to the node. If `uncordon` is true, remove the cordon and taints first."""
+    if uncordon:
+        annotations = {names.ANNOTATION_CORDONED_BY: None}
+        patch = MergePatch({"metadata": {"annotations": annotations}, "spec": {"unschedulable": None, "taints": []}})
+        try:
+            cluster.client.patch(CoreNode, "node-m", None, patch)
+        except NotFoundError:
+            return
+    cluster.pod("late")
+
+
+def jobs_unsuspended_before_eviction(cluster):
+    """Return the shutdown Jobs that were unsuspended while the late pod ran and was not yet evicted."""
+    pod_present, running, job_names = False, True, []
+    for write in cluster.writes():
+        evicted = "manager" in write.user and write.resource == "pods" and write.verb in {"create", "delete"}
+        if write.resource == "pods" and write.name == "late":
+            pod_present = (write.verb == "create" and not write.subresource) or (pod_present and not evicted)
+        if write.resource == "nodes" and write.name == "node-m" and write.after:
+            ready = [entry for entry in write.after["status"].get("conditions", ()) if entry["type"] == "Ready"]
+            running = bool(ready) and ready[0]["status"] == "True"
+        is_shutdown_job_update = (
+            write.resource == "jobs" and "-shutdown-" in write.name and write.before and write.after
+        )
+        if is_shutdown_job_update and write.before["spec"].get("suspend") and not write.after["spec"].get("suspend"):
+            job_names += [write.name] if pod_present and running else []
+    return job_names
+
+
+def run_shutdown_with_crash(at, *, before, uncordon):
+    """Run one shutdown with a crash at write `at`. Return False if the shutdown had fewer writes."""
+    with VirtualCluster() as cluster:
+        cluster.start()
+        cluster.machine()
+        claim = cluster.ready()
+        cluster.pod("app")
+        cluster.run(30)
+        crash = CrashAtWrite(cluster, at, before)
+        cluster.delete_claim(claim)
+        for _ in range(400):
+            if crash.crashed or cluster.phase(claim) == "gone":
+                break
+            cluster.run(1)
+        if not crash.crashed:
+            return False
+        cluster.kill()
+        if cluster.node() is not None:
+            add_late_pod(cluster, uncordon=uncordon)
+        cluster.run(2)
+        cluster.start()
+        cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+        cluster.until("free", lambda: is_off_and_idle(cluster))
+        crash_point = f"write {at}, {'before' if before else 'after'} it"
+        assert jobs_unsuspended_before_eviction(cluster) == [], crash_point
+        assert cluster.commands() == ["on", "off"], crash_point
+        assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1"], crash_point
+    return True
+
+
+@pytest.mark.requirement("FIELD-150")
+@pytest.mark.parametrize("opened", [False, True], ids=["cordoned", "uncordoned"])
+@pytest.mark.parametrize("before", [True, False], ids=["before a write", "after a write"])
+@pytest.mark.matrix
+def test_pod_that_arrives_during_failover_is_evicted_before_power_off(before, opened):
+    at = 1
+    while run_shutdown_with_crash(at, before=before, uncordon=opened):
+        at += 1
+    assert at > 8, "a shutdown is expected to make at least 8 writes"

@@ -1,0 +1,253 @@
+"""Startups and shutdowns that are blocked by a lock, a missing pool, a reclaim or a retry limit."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.operator import OperatorKilled
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.third_parties import add_foreign_lock
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Node, NodeReclaim, SlotCondition
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+def press_power_button(cluster):
+    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
+
+
+def created_job_names(cluster, kind):
+    """Return the names of all Jobs ever created whose name contains `kind`."""
+    created = [write for write in cluster.writes() if write.verb == "create" and write.resource == "jobs"]
+    return [write.name for write in created if kind in write.name]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-169")
+@pytest.mark.parametrize("operation", ["boot", "shutdown"])
+def test_foreign_lock_defers_operation_without_writes_until_it_expires(cluster, operation):
+    cluster.machine()
+    cluster.run(1)
+    claim = cluster.ready() if operation == "shutdown" else None
+    add_foreign_lock(cluster, "scale-up" if operation == "shutdown" else "scale-down", 120)
+    since = cluster.plane.server.store.revision
+    if operation == "shutdown":
+        cluster.delete_claim(claim)
+    else:
+        claim = cluster.claim()
+    cluster.run(118)
+    written = [write for write in cluster.writes(since) if ":manager" in write.user and write.subresource != "status"]
+    # Ignore the finalizer that the pool gets while its slots have claims.
+    written = [write for write in written if write.resource != "groups"]
+    assert [str(write) for write in written] == []
+    assert not cluster.refetch(claim).committed or operation == "shutdown"
+    assert cluster.node() is None or not cluster.node().spec.unschedulable
+    expected_reason = events.SCALE_DOWN_DEFERRED if operation == "shutdown" else events.SCALE_UP_DEFERRED
+    assert expected_reason in cluster.reasons("m")
+    cluster.until(
+        "it begins", lambda: cluster.commands()[-1:] == ["off" if operation == "shutdown" else "on"], within=9
+    )
+
+
+class CrashAfterRequest:
+    """Kills the operator after the API server has applied the first matching request."""
+
+    def __init__(self, cluster, matches):
+        self.struck = False
+        self._matches = matches
+        cluster.operator.client.transport.after = self._crash_if_matching
+
+    def _crash_if_matching(self, method, target, body):
+        if not self.struck and self._matches(method, target, body):
+            self.struck = True
+            raise OperatorKilled
+
+
+@pytest.mark.requirement("CLAIM-122")
+def test_suspended_job_times_out_counting_from_its_creation(cluster):
+    """Another operation holds the lock, so the Job cannot be unsuspended."""
+    cluster.machine()
+    cluster.run(1)
+    crash = CrashAfterRequest(cluster, lambda method, target, _: method == "POST" and target.endswith("/jobs"))
+    claim = cluster.claim()
+    cluster.until("dead", lambda: crash.struck, step=0.1)
+    (job,) = cluster.jobs()
+    assert job.suspended
+    cluster.kill()
+    add_foreign_lock(cluster, "scale-down", 3600)
+    cluster.client.patch(
+        type(claim),
+        claim.name,
+        "lab",
+        MergePatch({"status": {"phase": "booting", "reason": "StartupJobCreated", "attempt": 1, "jobName": job.name}}),
+        subresource="status",
+    )
+    cluster.start()
+    cluster.run(300)
+    assert cluster.phase(claim) == "booting"
+    cluster.run(60)
+    assert (cluster.phase(claim), cluster.reason(claim)) == ("failed", "StartupJobTimeout")
+    assert job_commands(cluster) == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-136", "CLAIM-161")
+def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
+    cluster.machine(boot_seconds=10)
+    claim = cluster.ready()
+    crash = CrashAfterRequest(cluster, lambda method, _, body: method == "PATCH" and b'"shutdownAttempts":1' in body)
+    cluster.delete_claim(claim)
+    cluster.until("dead", lambda: crash.struck, step=0.1)
+    cluster.restart()
+    cluster.until("asked", lambda: cluster.commands() == ["on", "off"])
+    assert created_job_names(cluster, "shutdown") == ["m-shutdown-1"]
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
+
+
+@pytest.mark.requirement("CLAIM-123")
+def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
+    """Kubernetes sets Failed only once the pods are gone, which never happens on an unreachable node."""
+    cluster.machine()
+    cluster.script("on", "m", hangs=True, sends=0)
+    claim = cluster.claim()
+    cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
+    (job,) = cluster.jobs()
+    stamp = format_time(cluster.clock.now())
+    target = {"type": "FailureTarget", "status": "True", "reason": "BackoffLimitExceeded", "lastTransitionTime": stamp}
+    patch = MergePatch({"status": {"conditions": [target]}})
+    cluster.client.patch(Job, job.name, "lab", patch, subresource="status")
+    cluster.run(28)
+    assert cluster.phase(claim) == "booting"
+    cluster.run(4)
+    assert cluster.reason(claim) == "StartupJobFailed"
+    assert job.name not in {found.name for found in cluster.jobs()}
+
+
+@pytest.mark.requirement("CLAIM-70")
+def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster):
+    cluster.machine(group="absent")
+    deadline = format_time(cluster.clock.now() + timedelta(seconds=300))
+    old = cluster.create_manual_claim("old", group="absent")
+    cluster.run(2)
+    late = cluster.create_manual_claim("late", group="absent", deadlineAt=deadline)
+    cluster.run(5)
+    assert cluster.reason(old) == "Superseded"
+    cluster.run(300)
+    assert cluster.reason(late) == "DeadlineExceeded"
+    brief = cluster.create_manual_claim("brief", group="absent")
+    cluster.run(5)
+    cluster.client.delete(type(brief), "brief", "lab")
+    assert cluster.phase(brief) == "gone"
+    assert (cluster.jobs(), cluster.commands()) == ([], [])
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-39", "CLAIM-89")
+def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster):
+    """The NodeReclaim is created manually."""
+    cluster.machine("a")
+    cluster.machine("b")
+    for name in "ab":
+        body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}, "source": "Manual"}}
+        cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.call_in_loop(lambda: cluster.at("b").press_button() and None)
+    claim = cluster.create_manual_claim("mine", "a")
+    cluster.run(900)
+    assert cluster.reason(claim) == "EmergencyReclaim", "a claim created after the reclaim also fails"
+    assert [cluster.slot(name).status.phase for name in "ab"] == ["reclaimed", "reclaimed"]
+    assert [cluster.power(name) for name in "ab"] == ["off", "up"]
+    assert (cluster.target(), cluster.jobs()) == (0, [])
+    assert not cluster.increase(), "neither is free"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-124", "CLAIM-140")
+def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
+    cluster.machine(on=True, boot_seconds=10)
+    cluster.script("off", "m", sends=0, code=1)
+    cluster.until("attempt limit reached", lambda: "ShutdownAttemptLimitReached" in cluster.reasons("m"), step=5)
+    assert len(created_job_names(cluster, "shutdown")) == 3
+    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
+    exhausted_at, reconciles = cluster.clock.now(), cluster.operator.reconcile_counts["slot"]
+    cluster.run(cluster.settings.shutdown_pause - 200)
+    assert len(created_job_names(cluster, "shutdown")) == 3
+    assert cluster.operator.reconcile_counts["slot"] - reconciles < 40, "the pause must not be a busy loop"
+    cluster.scripts.scripts.clear()
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert cluster.clock.now() - exhausted_at >= timedelta(seconds=cluster.settings.shutdown_pause - 200)
+    assert len(created_job_names(cluster, "shutdown")) == 4
+    assert '"attempts"' not in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
+    assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-141", "STATE-142")
+def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
+    """The limit applies across all claims of the slot and to manual power-ons."""
+    cluster.machine(boot_seconds=10, stop_seconds=1)
+    cluster.delete_claim(cluster.ready())
+    while not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING):
+        assert cluster.seconds < 3600
+        if cluster.power() == "off" and is_off_and_idle(cluster):
+            press_power_button(cluster)
+        cluster.run(5)
+    began = cluster.seconds
+    assert job_commands(cluster).count("off") == 6
+    assert cluster.reasons("m").count("PowerFlapping") >= 1
+    cluster.until("it is switched off again", lambda: job_commands(cluster).count("off") == 7, step=10)
+    assert cluster.seconds - began >= 1500, "half an hour after the sixth"
+    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    assert not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-136", "CLAIM-138")
+def test_needs_human_is_set_at_shutdown_limit_and_cleared_on_retry(cluster):
+    cluster.machine(boot_seconds=10)
+    claim = cluster.ready()
+    cluster.script("off", "m", sends=0, code=1)
+    cluster.delete_claim(claim)
+    cluster.until("NeedsHuman is set", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=5)
+    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
+    assert cluster.refetch(claim).status.shutdown_attempts == 3
+    cluster.script("off", "m", sends=0, hangs=True)
+    cluster.until("tried again", lambda: len(created_job_names(cluster, "shutdown")) == 4, step=10)
+    assert cluster.refetch(claim).condition("NeedsHuman").reason == "ShutdownResumed"
+    assert cluster.refetch(claim).status.shutdown_attempts == 1, "a new streak"
+    cluster.run(1)
+    assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
+    cluster.scripts.scripts.clear()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
+    again = cluster.claim()
+    cluster.until("numbered", lambda: cluster.refetch(again).status.attempt)
+    assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-186", "CLAIM-222")
+def test_control_plane_node_is_powered_off_only_if_allowed_and_keeps_node_object(cluster):
+    cluster.machine(boot_seconds=10)
+    claim = cluster.ready()
+    role = {"metadata": {"labels": {names.CONTROL_PLANE_LABELS[0]: ""}}}
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
+    cluster.delete_claim(claim)
+    cluster.run(300)
+    assert job_commands(cluster) == ["on"]
+    assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED)
+    assert cluster.condition(cluster.refetch(claim), "Protected")
+    assert not cluster.node().spec.unschedulable
+    last = []
+    cluster.plane.server.writes.subscribe(
+        lambda write: write.name == claim.name and write.subresource == "status" and last.append(write.after["status"])
+    )
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert job_commands(cluster) == ["on", "off"]
+    assert cluster.node() is not None
+    assert {entry["type"]: entry["status"] for entry in last[-1]["conditions"]}["Protected"] == "False"
+    assert not cluster.condition(cluster.slot(), SlotCondition.PROTECTED)

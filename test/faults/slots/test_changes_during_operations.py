@@ -1,0 +1,274 @@
+"""Groups, slots and claims that change while a machine is booting, ready or shutting down.
+
+Runs on virtual time with production timeouts. The validating webhook is not active, so these guarantees hold without
+it.
+"""
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.third_parties import add_foreign_lock
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
+
+pytestmark = pytest.mark.faults
+
+PHASES = ("booting", "ready", "shutting down")
+
+
+def claim_in_phase(cluster, phase):
+    """Create a machine, bring it to the given phase and return its claim."""
+    cluster.machine(boot_seconds=45, stop_seconds=45)
+    claim = cluster.claim()
+    if phase == "booting":
+        cluster.until("booting", lambda: cluster.power() == "booting")
+        return claim
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    if phase == "shutting down":
+        cluster.delete_claim(claim)
+        cluster.until("stopping", lambda: cluster.power() == "stopping")
+    return claim
+
+
+def assert_clean_power_cycle(cluster, claim, phase):
+    """Finish the claim's lifecycle and check that the machine was powered on and off once."""
+    if phase != "shutting down":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+        cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-103")
+@pytest.mark.parametrize("phase", PHASES)
+def test_deleted_group_remains_until_its_machines_are_off(cluster, phase):
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.delete(Group, "pool", "lab")
+    cluster.run(120)
+    if phase != "shutting down":
+        assert cluster.phase(claim) == "ready", "the Group remains while a machine needs it"
+        assert not cluster.increase()
+    assert_clean_power_cycle(cluster, claim, phase)
+    cluster.until("the group is gone", lambda: cluster.get(Group, "pool") is None)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-104")
+@pytest.mark.parametrize("phase", PHASES)
+def test_force_deleting_and_recreating_group_only_delays_operations(cluster, phase):
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(Group, "pool", "lab")
+    cluster.until("condition is set", lambda: cluster.condition(cluster.slot(), "UnknownGroup"))
+    cluster.run(90)
+    sent = cluster.commands()
+    cluster.group()
+    assert_clean_power_cycle(cluster, claim, phase)
+    assert sent == (["on", "off"] if phase == "shutting down" else ["on"])
+    assert cluster.condition(cluster.slot(), "UnknownGroup") is None
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-105")
+@pytest.mark.parametrize("phase", PHASES)
+def test_claim_follows_slot_to_another_group(cluster, phase):
+    cluster.group("other")
+    claim = claim_in_phase(cluster, phase)
+    label = {"metadata": {"labels": {names.LABEL_GROUP: "other"}}}
+    cluster.client.patch(Node, "m", "lab", MergePatch(label))
+    cluster.run(1)
+    if phase != "shutting down":
+        assert (cluster.target("pool"), cluster.target("other")) == (0, 1)
+    assert_clean_power_cycle(cluster, claim, phase)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-106")
+@pytest.mark.parametrize("phase", PHASES)
+def test_changing_node_name_does_not_leak_machine(cluster, phase):
+    """The webhook would reject this change. Without it, the claim keeps its original node name."""
+    claim = claim_in_phase(cluster, phase)
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-renamed"}}))
+    assert_clean_power_cycle(cluster, claim, phase)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-107")
+@pytest.mark.parametrize("phase", PHASES)
+def test_renamed_slot_powers_off_under_old_name_first(cluster, phase):
+    """A rename in Git deletes the slot and creates another one for the same node at the same time."""
+    claim_in_phase(cluster, phase)
+    cluster.run(1)  # Slots created in the same second are ordered by UID, which is random.
+    body = cluster.slot_body("m")
+    body["metadata"]["name"] = "renamed"
+    cluster.client.delete(Node, "m", "lab")
+    cluster.client.create_json(Node, body, "lab")
+    cluster.until("the new one waits", lambda: "InvalidSlot" in cluster.reasons("renamed"))
+    cluster.until("the old one is gone", lambda: cluster.slot("m") is None)
+    assert (cluster.power(), cluster.commands()) == ("off", ["on", "off"])
+    next_claim = cluster.ready("renamed")
+    assert cluster.commands() == ["on", "off", "on"]
+    cluster.delete_claim(next_claim)
+    cluster.until("off", lambda: cluster.phase(next_claim) == "gone")
+
+
+@pytest.mark.requirement("FAULT-65")
+def test_deleting_duplicate_slot_keeps_machine_on(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    body = cluster.slot_body("m")
+    body["metadata"]["name"] = "twin"
+    cluster.client.create_json(Node, body, "lab")
+    cluster.until("condition is set", lambda: cluster.condition(cluster.slot("twin"), "InvalidSlot"))
+    cluster.client.delete(Node, "twin", "lab")
+    cluster.until("it is gone", lambda: cluster.slot("twin") is None, within=60)
+    cluster.run(300)
+    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-94")
+@pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
+def test_claim_created_and_deleted_within_a_second_ends_off(cluster, apart):
+    cluster.machine()
+    cluster.run(1)
+    assert cluster.increase()
+    (claim,) = cluster.claims()
+    cluster.run(apart)
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=bool(cluster.commands())))
+    assert cluster.commands() in ([], ["off"], ["on", "off"])
+    next_claim = cluster.ready()
+    assert cluster.refetch(next_claim).status.attempt == 1, "a cancelled claim is not a failed boot"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-94")
+@pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
+def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, apart):
+    cluster.machine(stop_seconds=5)
+    first = cluster.ready()
+    cluster.delete_claim(first)
+    cluster.run(apart)
+    second = cluster.create_manual_claim("again")
+    cluster.until("ready", lambda: cluster.phase(second) == "ready")
+    assert cluster.commands() in (["on"], ["on", "off", "on"])
+    assert cluster.refetch(second).status.attempt == 1
+    assert cluster.target() == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-31")
+def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
+    """Each of ten slots gets five claims per minute, and each claim replaces the previous one."""
+    slots = [f"m{number}" for number in range(10)]
+    for name in slots:
+        cluster.machine(name, boot_seconds=20)
+    cluster.run(1)
+    newest = {}
+    for tick in range(10):
+        for name in slots[tick % 2 :: 2]:
+            if name in newest:
+                delete_claim_if_present(cluster, newest[name])
+            newest[name] = cluster.create_manual_claim(f"{name}-{tick}", name)
+        cluster.run(6)
+    cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in newest.values()), step=10)
+    for name in slots:
+        sent = job_commands(cluster, name)
+        assert (sent[0], sent[-1]) == ("on", "on")
+        assert sent.count("on") <= 5, "one for each request at the most"
+        assert cluster.refetch(newest[name]).status.attempt == 1
+    assert cluster.target() == 10
+
+
+def delete_claim_if_present(cluster, claim):
+    try:
+        cluster.client.delete(NodeClaim, claim.name, "lab")
+    except NotFoundError:
+        return
+
+
+NOT_READY = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-60")
+def test_permanent_startup_taint_fails_claim_once(cluster):
+    cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=None)
+    claim = cluster.claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.refetch(claim).status.message
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.reasons(claim.name).count("ClaimFailed") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-61")
+def test_returning_startup_taint_changes_slot_phase_but_not_claim(cluster):
+    cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=20.0)
+    claim = cluster.ready()
+    taints = [taint.to_json() for taint in cluster.node().spec.taints]
+    returned = MergePatch({"spec": {"taints": [*taints, NOT_READY]}})
+    cluster.client.patch(type(cluster.node()), "node-m", None, returned)
+    cluster.run(1200)
+    assert (cluster.phase(claim), cluster.slot().status.phase) == ("ready", "booting")
+    assert not cluster.node().spec.unschedulable
+    cluster.client.patch(type(cluster.node()), "node-m", None, MergePatch({"spec": {"taints": taints}}))
+    cluster.until("usable", lambda: cluster.slot().status.phase == "ready")
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-43")
+def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
+    """Another operator takes the lock during a slow boot, after the power-on was sent."""
+    cluster.group(maxNodeProvisionTime="40m")
+    cluster.machine(boot_seconds=900)
+    assert cluster.increase()
+    (claim,) = cluster.claims()
+    cluster.until("booting", lambda: cluster.power() == "booting")
+    cluster.run(200)
+    add_foreign_lock(cluster, "scale-down", 300, "other-1/9")
+    cluster.run(100)
+    assert cluster.slot().metadata.annotations[names.ANNOTATION_LOCK_OWNER] == "other-1/9", (
+        "the operator must not renew another owner's lock"
+    )
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.commands() == ["on"]
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-44")
+def test_metadata_and_lock_from_newer_version_are_respected(cluster):
+    """After a rollback, metadata from the newer version must be kept and must not block the operator."""
+    cluster.machine()
+    cluster.run(1)
+    newer = {
+        "finalizers": [*cluster.slot().metadata.finalizers, "infra.homecluster.dev/of-a-newer-version"],
+        "annotations": {
+            "infra.homecluster.dev/of-a-newer-version": '{"v":2}',
+            names.ANNOTATION_SHUTDOWN_LEDGER: '{"v":2,"attempts":"many","more":{}}',
+            names.ANNOTATION_LOCK: "firmware-update",
+            names.ANNOTATION_LOCK_OWNER: "manager-of-a-newer-version/12",
+            names.ANNOTATION_LOCK_TIMESTAMP: cluster.clock.now().isoformat(),
+            names.ANNOTATION_LOCK_TIMEOUT: "300",
+        },
+    }
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": newer}))
+    claim = cluster.claim()
+    cluster.run(280)
+    assert cluster.commands() == []
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    cluster.delete_claim(claim)
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+    kept = cluster.slot().metadata
+    assert "infra.homecluster.dev/of-a-newer-version" in kept.finalizers
+    assert kept.annotations["infra.homecluster.dev/of-a-newer-version"] == '{"v":2}'

@@ -1,0 +1,175 @@
+"""GitOps tools reapply or strip objects, and users uninstall in the wrong order."""
+
+import pytest
+from virtual.cluster import run_sync
+from virtual.queries import is_off_and_idle
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.output.status_table import powered_on_machines
+from homelab_autoscaler.runtime import ApplyPatch, MergePatch
+from homelab_autoscaler.views.snapshot import read_remaining_objects
+from kube_sandbox.apimachinery import resources
+
+pytestmark = pytest.mark.faults
+
+
+STRIP_POINTS = {
+    "before the boot": lambda cluster, claim: cluster.phase(claim) == "pending",
+    "while it boots": lambda cluster, claim: cluster.commands() == ["on"],
+    "while it is ready": lambda cluster, claim: cluster.phase(claim) == "ready",
+    "while it is drained": lambda cluster, claim: cluster.slot().status.phase == "draining",
+    "after its shutdown": lambda cluster, claim: "off" in cluster.commands(),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-100")
+@pytest.mark.parametrize("when", STRIP_POINTS)
+def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when):
+    """The lock, sequence number and shutdown record are lost. Job names and the uncached check suffice."""
+    cluster.machine()
+    claim = cluster.claim()
+    stripped = False
+    for _ in range(4000):
+        if (
+            cluster.phase(claim) == "ready"
+            and not is_claim_deleting(cluster, claim)
+            and (when != "while it is ready" or stripped)
+        ):
+            cluster.delete_claim(claim)
+        if not stripped and STRIP_POINTS[when](cluster, claim):
+            strip_annotations(cluster)
+            stripped = True
+        if cluster.phase(claim) == "gone":
+            break
+        cluster.run(0.5)
+    assert stripped
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert cluster.commands() == ["on", "off"]
+
+
+def is_claim_deleting(cluster, claim):
+    found = cluster.refetch(claim)
+    return found is None or found.deleting
+
+
+def strip_annotations(cluster):
+    slot = cluster.slot()
+    removals = dict.fromkeys(slot.metadata.annotations)
+    cluster.client.patch(type(slot), "m", "lab", MergePatch({"metadata": {"annotations": removals}}))
+
+
+@pytest.mark.requirement("CLAIM-7", "FAULT-99")
+def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
+    cluster.machine()
+    body = cluster.slot_body("m")
+    original_spec = cluster.slot().spec.to_json()
+    claim = cluster.claim()
+    for _ in range(20):
+        apply(cluster, body)
+        cluster.run(30)
+    assert cluster.phase(claim) == "ready"
+    version = cluster.slot().metadata.resource_version
+    apply(cluster, body)
+    cluster.run(300)
+    assert cluster.slot().metadata.resource_version == version, "neither the apply nor the operator may change the slot"
+    cluster.delete_claim(claim)
+    for _ in range(20):
+        apply(cluster, body)
+        cluster.run(30)
+    assert is_off_and_idle(cluster)
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.slot().spec.to_json() == original_spec, "the operator must not write to the spec"
+    assert cluster.slot().metadata.generation == 1
+
+
+def apply(cluster, body):
+    """Apply the slot with server-side apply, as a GitOps tool's field manager does."""
+    full = {"apiVersion": f"{names.GROUP}/v2alpha1", "kind": "Node", **body}
+    cluster.client.patch(type(cluster.slot()), "m", "lab", ApplyPatch(full, field_manager="git", force=True))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-68", "FAULT-102")
+@pytest.mark.parametrize("on", [False, True])
+def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
+    cluster.machine(on=on, group="late", boot_seconds=30)
+    claim = cluster.create_manual_claim("early", group="late")
+    cluster.run(600)
+    assert cluster.condition(cluster.slot(), "UnknownGroup").reason == "GroupNotFound"
+    assert cluster.phase(claim) == "pending"
+    assert (cluster.commands(), cluster.jobs()) == ([], [])
+    assert cluster.power() == ("up" if on else "off")
+    cluster.group("late")
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert cluster.commands() == ([] if on else ["on"])
+    assert cluster.condition(cluster.slot(), "UnknownGroup") is None
+
+
+@pytest.mark.requirement("CLAIM-167", "FAULT-114")
+def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(cluster):
+    """Jobs cannot be created in a terminating namespace, so the user has to step in."""
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    elapsed = cluster.until(
+        "the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman")
+    )
+    assert elapsed <= 120
+    assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "NamespaceTerminating"
+    cluster.until("the slot reports NeedsHuman", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
+    assert (cluster.commands(), cluster.power()) == (["on"], "up")
+    cluster.run(120)
+    assert (cluster.phase(claim), is_claim_deleting(cluster, claim)) == ("ready", True)
+    for found in (cluster.refetch(claim), cluster.slot()):
+        patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: found.uid}}}
+        cluster.client.patch(type(found), found.name, "lab", MergePatch(patch))
+    cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
+    assert cluster.node() is not None, "the node of a machine that may be on is left alone"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-114")
+def test_namespace_deletion_completes_after_manual_power_off(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    cluster.until("the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
+    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
+    cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
+    assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
+
+
+@pytest.mark.requirement("FAULT-115")
+def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
+    """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""
+    for name in ("on", "silent", "off"):
+        cluster.machine(name)
+    claims = {name: cluster.ready(name) for name in ("on", "silent", "off")}
+    cluster.delete_claim(claims["off"])
+    cluster.until("off", lambda: is_off_and_idle(cluster, "off"))
+    cluster.set_behaviour("silent", kubelet_hung=True)
+    cluster.run(120)
+    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    cluster.kill()
+    cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
+    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    for kind in (Group, Node, NodeClaim):
+        for found in cluster.client.list(kind, "lab").items:
+            cluster.client.patch(kind, found.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
+    cluster.run(30)
+    assert cluster.slot("on") is None
+    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    for kind in (Group, Node, NodeClaim, NodeReclaim):
+        target = resources.path(resources.CRDS, name=f"{kind.resource.plural}.{names.GROUP}")
+        cluster.call_in_loop(lambda target=target: run_sync(cluster.plane.server.local().delete(target)))
+    cluster.run(30)
+    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+
+
+def machines_still_on(cluster):
+    """Return the power state per node, as `homelab-autoscaler status --on` lists it."""
+    return {
+        machine.node: machine.power for machine in powered_on_machines(read_remaining_objects(cluster.client, "lab"))
+    }

@@ -1,0 +1,80 @@
+"""The operator writes nothing and rarely reconciles while the cluster is idle."""
+
+import pytest
+from virtual.cluster import VirtualCluster
+from virtual.queries import is_off_and_idle
+
+from homelab_autoscaler.settings import Settings
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
+def test_idle_cluster_causes_no_writes_for_thirty_minutes(cluster):
+    """Covers a ready machine, one that was shut down, one that failed to boot and one never used."""
+    for name in ("serves", "off", "failed", "fresh"):
+        cluster.machine(name)
+    kept = cluster.claim("serves")
+    used = cluster.claim("off")
+    cluster.set_behaviour("failed", dead=True)
+    lost = cluster.claim("failed")
+    cluster.until("ready", lambda: cluster.phase(kept) == cluster.phase(used) == "ready")
+    cluster.delete_claim(used)
+    cluster.until("over", lambda: cluster.phase(used) == "gone" and cluster.phase(lost) == "failed")
+    cluster.until("free", lambda: cluster.slot("failed").status.phase == "off" and not cluster.refetch(lost).committed)
+    cluster.run(600)
+    before, reconciles_before = cluster.plane.server.store.revision, dict(cluster.operator.reconcile_counts)
+    jobs = [job.uid for job in cluster.jobs()]
+    cluster.run(1800)
+    written = [
+        (write.resource, write.name, write.fields) for write in cluster.writes(before) if _is_operator_write(write)
+    ]
+    assert written == []
+    assert {job.uid for job in cluster.jobs()} <= set(jobs)
+    reconciles = {
+        name: count - reconciles_before.get(name, 0) for name, count in cluster.operator.reconcile_counts.items()
+    }
+    assert sum(reconciles.values()) < 400, f"too many reconciles for four idle slots: {reconciles}"
+
+
+@pytest.mark.requirement("STATE-22", "STATE-23", "FAULT-117")
+def test_history_expiry_writes_only_slot_status():
+    """The history window is one hour here. The default is one day."""
+    with VirtualCluster(settings=Settings(history_window=3600)) as cluster:
+        cluster.start()
+        cluster.machine()
+        cluster.delete_claim(cluster.ready())
+        cluster.until("free", lambda: is_off_and_idle(cluster))
+        cluster.run(600)
+        before = cluster.plane.server.store.revision
+        assert cluster.slot().status.activations_last24_h == 1
+        cluster.run(3600)
+        written = [write for write in cluster.writes(before) if _is_operator_write(write)]
+        assert {(write.resource, write.subresource) for write in written} == {("nodes", "status")}
+        assert 1 <= len(written) <= 8, "history entries expire one at a time"
+        assert cluster.slot().status.activations_last24_h == 0
+        assert cluster.slot().status.activations_total == 1
+
+
+@pytest.mark.slow
+def test_finished_claims_are_not_reconciled_on_slot_change_but_still_expire(cluster):
+    """Otherwise every claim from the last hour would add latency to a reclaim."""
+    cluster.machine()
+    finished = [cluster.ready()]
+    for number in range(5):
+        finished.append(cluster.create_manual_claim(f"newer-{number}"))
+        cluster.run(10)
+    cluster.delete_claim(finished.pop())
+    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert {cluster.phase(claim) for claim in finished} == {"failed"}
+    before = cluster.operator.reconcile_counts["claim"]
+    cluster.annotate(cluster.slot(), {"note": "touched"})
+    cluster.run(1)
+    assert cluster.operator.reconcile_counts["claim"] == before
+    cluster.run(Settings().claim_ttl)
+    assert {cluster.phase(claim) for claim in finished} == {"gone"}
+
+
+def _is_operator_write(write):
+    return write.user.startswith("system:serviceaccount:homelab:")

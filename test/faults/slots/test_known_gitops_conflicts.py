@@ -1,0 +1,95 @@
+"""A GitOps tool and the operator must not overwrite each other's fields.
+
+Reproduces bug reports of other projects. See "gitops-fight" in docs/field-reports.md.
+"""
+
+import pytest
+
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.runtime import MergePatch
+
+
+class GitOpsTool:
+    """Simulates a GitOps tool with self-heal, which periodically reapplies the manifests."""
+
+    def __init__(self, cluster, *, prune_annotations=False):
+        self.cluster = cluster
+        self.body = cluster.slot_body("m")
+        self._prune = prune_annotations
+
+    def sync(self):
+        """Merge the manifests into the live objects."""
+        body = {"spec": self.body["spec"], "metadata": {"labels": self.body["metadata"]["labels"]}}
+        if self._prune:
+            live = self.cluster.slot()
+            foreign = dict.fromkeys(live.metadata.annotations)
+            body["metadata"]["annotations"] = foreign
+        self.cluster.client.patch(Node, "m", "lab", MergePatch(body))
+        self.cluster.client.patch(Group, "pool", "lab", MergePatch({"spec": {"minSize": 0}}))
+
+    def sync_until(self, until, within=1800, every=30):
+        """Advance time and sync periodically until `until()` is true."""
+        waited = 0
+        while not until():
+            assert waited < within, self.cluster.describe()
+            self.cluster.run(every)
+            self.sync()
+            waited += every
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FIELD-120", "FIELD-124")
+@pytest.mark.parametrize("every", [1, 30])
+@pytest.mark.parametrize("prune", [False, True], ids=["keeps annotations", "removes unknown annotations"])
+def test_self_heal_does_not_affect_startup_and_shutdown(cluster, prune, every):
+    cluster.machine()
+    git = GitOpsTool(cluster, prune_annotations=prune)
+    for _ in range(2):
+        claim = cluster.claim()
+        git.sync_until(lambda claim=claim: cluster.phase(claim) == "ready", every=every)
+        cluster.delete_claim(claim)
+        git.sync_until(lambda claim=claim: cluster.phase(claim) == "gone", every=every)
+        cluster.run(180)
+    assert cluster.commands() == ["on", "off", "on", "off"]
+    assert cluster.slot().metadata.generation == 1, "the operator must not change the spec"
+    assert cluster.get(Group, "pool").metadata.generation <= 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-16", "FIELD-123")
+def test_operator_never_changes_defaulted_spec_fields(cluster):
+    cluster.client.create_json(Group, {"metadata": {"name": "least", "namespace": "lab"}, "spec": {}}, "lab")
+    cluster.machine(group="least")
+    before = cluster.slot().spec, cluster.get(Group, "least").spec
+    claim = cluster.ready()
+    cluster.run(3600)
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert (cluster.slot().spec, cluster.get(Group, "least").spec) == before
+    assert cluster.slot().metadata.generation == cluster.get(Group, "least").metadata.generation == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-6", "STATE-5", "FIELD-121")
+@pytest.mark.parametrize("wish", ["on", "off"])
+def test_legacy_desired_power_state_field_is_ignored(cluster, wish):
+    cluster.machine()
+    claim = cluster.ready() if wish == "off" else None
+    for _ in range(20):
+        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": wish}}))
+        cluster.run(30)
+    assert cluster.commands() == (["on"] if claim else [])
+    assert cluster.slot().metadata.generation == 1, "the field is not kept"
+
+
+@pytest.mark.requirement("FIELD-122")
+def test_next_shutdown_uses_script_updated_in_git(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    git = GitOpsTool(cluster)
+    git.body["spec"]["shutdownPodSpec"] = {"image": "power-2", "command": ["off", "m"]}
+    git.sync()
+    cluster.delete_claim(claim)
+    cluster.until("it runs", lambda: "off" in cluster.commands())
+    job = next(entry for entry in cluster.jobs() if "shutdown" in entry.name)
+    assert cluster.raw("batch", "jobs", job.name)["spec"]["template"]["spec"]["containers"][0]["image"] == "power-2"

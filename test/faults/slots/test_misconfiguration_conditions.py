@@ -1,0 +1,58 @@
+"""A misconfigured pool or slot reports a status condition until the user corrects it."""
+
+import pytest
+
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+STARTING_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
+
+
+def patch_spec(cluster, kind, name, **spec):
+    cluster.client.patch(kind, name, "lab", MergePatch({"spec": spec}))
+    cluster.run(5)
+
+
+@pytest.mark.requirement("FIELD-31")
+def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
+    cluster.group("bare")
+    cluster.machine(group="bare")
+    cluster.run(5)
+    condition = cluster.condition(cluster.get(Group, "bare"), "NoCapacity")
+    assert (condition.status, condition.reason) == ("True", "NotDeclared")
+    assert "cpu and memory" in condition.message
+    patch_spec(cluster, Group, "bare", template={"capacity": {"cpu": "4"}})
+    assert "how much memory a machine" in cluster.condition(cluster.get(Group, "bare"), "NoCapacity").message
+    patch_spec(cluster, Group, "bare", template={"capacity": {"cpu": "4", "memory": "8Gi"}})
+    assert cluster.condition(cluster.get(Group, "bare"), "NoCapacity") is None
+
+
+@pytest.mark.requirement("FIELD-32")
+def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
+    """The webhook did not catch this. Every boot would fail at the readiness gate with a misleading error."""
+    cluster.group("waiting", nodeReadinessTaints=[STARTING_TAINT])
+    cluster.machine(group="waiting")
+    patch_spec(cluster, Node, "m", nodeTaints=[STARTING_TAINT])
+    claim = cluster.create_manual_claim("early", group="waiting")
+    cluster.run(60)
+    condition = cluster.condition(cluster.slot(), "InvalidSlot")
+    assert (condition.status, condition.reason) == ("True", "TaintStays")
+    assert 'spec.nodeTaints[0]: "example.com/starting:NoSchedule" is in nodeReadinessTaints' in condition.message
+    assert (cluster.reason(claim), cluster.commands(), cluster.jobs()) == ("InvalidSlot", [], [])
+    patch_spec(cluster, Node, "m", nodeTaints=[])
+    next_claim = cluster.create_manual_claim("again", group="waiting")
+    cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
+    assert cluster.condition(cluster.slot(), "InvalidSlot") is None
+
+
+@pytest.mark.requirement("FIELD-191")
+def test_slot_reports_unmounted_service_account_token(cluster):
+    cluster.machine()
+    patch_spec(cluster, Node, "m", shutdownPodSpec={"serviceAccount": "power"})
+    condition = cluster.condition(cluster.slot(), "TokenNotMounted")
+    assert (condition.status, condition.reason) == ("True", "AccountNotNamed")
+    assert 'spec.shutdownPodSpec.serviceAccount: the token of "power" is not mounted' in condition.message
+    patch_spec(cluster, Node, "m", shutdownPodSpec={"serviceAccount": None})
+    assert cluster.condition(cluster.slot(), "TokenNotMounted") is None

@@ -1,0 +1,364 @@
+"""A frozen pool powers, drains and cordons nothing, and claim deadlines are extended accordingly."""
+
+from contextlib import nullcontext
+from datetime import timedelta
+
+import pytest
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.commands import freeze as cli_freeze
+from homelab_autoscaler.cli.commands import freeze as cli_thaw
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.provider.state.pool import NodeRef
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+
+pytestmark = pytest.mark.faults
+
+
+def set_freeze_annotation(cluster, value):
+    """Set the pool's freeze annotation to a raw value. None removes it."""
+    metadata = {"annotations": {names.ANNOTATION_FREEZE: value}}
+    cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
+
+
+def freeze(cluster, seconds, reason="new breaker", since=None):
+    now = cluster.time.now().replace(microsecond=0)
+    set_freeze_annotation(cluster, FreezeAnnotation(now + timedelta(seconds=seconds), since or now, reason).serialize())
+
+
+def unfreeze(cluster):
+    """End the freeze as `homelab-autoscaler thaw` does."""
+    current = FreezeAnnotation.read(cluster.get(Group, "pool"))
+    set_freeze_annotation(
+        cluster, FreezeAnnotation(cluster.time.now().replace(microsecond=0), current.since, current.reason).serialize()
+    )
+
+
+def frozen_condition(cluster):
+    return cluster.condition(cluster.get(Group, "pool"), GroupCondition.FROZEN)
+
+
+def is_waiting_for_freeze(cluster, obj):
+    condition = cluster.condition(obj, "Waiting")
+    return condition is not None and condition.reason == "Frozen"
+
+
+def seconds_to_deadline(cluster, claim):
+    """Return the seconds until the claim's deadline."""
+    return (cluster.refetch(claim).spec.deadline_at - cluster.time.now()).total_seconds()
+
+
+def drain_state(cluster):
+    """Return whether the node is cordoned, its taint keys and the number of workload pods."""
+    node = cluster.node()
+    return node.spec.unschedulable, sorted(taint.key for taint in node.spec.taints), len(workloads(cluster))
+
+
+def workloads(cluster):
+    return [pod for pod in cluster.pods() if pod.name.startswith("app")]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-4")
+@pytest.mark.parametrize("restarted", [False, True])
+def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster, restarted):
+    cluster.machine()
+    freeze(cluster, 2400)
+    cluster.run(1)
+    claim = cluster.claim()
+    window = seconds_to_deadline(cluster, claim)
+    cluster.run(1200)
+    if restarted:
+        cluster.restart()
+    cluster.run(1190)
+    assert cluster.phase(claim) == "pending"
+    assert is_waiting_for_freeze(cluster, cluster.refetch(claim))
+    assert is_waiting_for_freeze(cluster, cluster.slot())
+    assert cluster.jobs() == []
+    cluster.until("the end of the freeze", lambda: frozen_condition(cluster) is None, within=30)
+    assert seconds_to_deadline(cluster, claim) == pytest.approx(window, abs=12)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
+    assert cluster.refetch(claim).status.attempt == 1
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.requirement("FREEZE-11")
+def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
+    cluster.machine()
+    freeze(cluster, 600)
+    cluster.run(1)
+    text = frozen_condition(cluster).message
+    assert "new breaker" in text
+    assert format_time(cluster.time.now().replace(microsecond=0) + timedelta(seconds=599)) in text
+    operator_writes = cluster.operator.client.transport.writes
+    operator_writes.clear()
+    cluster.run(590)
+    assert operator_writes == [], "an idle frozen pool must cause no writes"
+    cluster.run(15)
+    assert frozen_condition(cluster) is None
+    assert [reason for reason in cluster.reasons("pool") if reason in {"Frozen", "Thawed"}] == ["Frozen", "Thawed"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-5")
+@pytest.mark.parametrize("end", ["thaw", "removed", "removed while no manager runs"])
+def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
+    cluster.machine(boot_seconds=400)
+    cluster.script("on", "m", seconds=1)
+    claim = cluster.claim()
+    cluster.run(100)
+    assert cluster.phase(claim) == "booting"
+    before = seconds_to_deadline(cluster, claim)
+    freeze(cluster, 36000)
+    cluster.run(100)
+    assert seconds_to_deadline(cluster, claim) > 36000 - 200
+    if end == "removed while no manager runs":
+        cluster.kill()
+    unfreeze(cluster) if end == "thaw" else set_freeze_annotation(cluster, None)
+    if cluster.operator is None:
+        cluster.run(60)
+        cluster.start()
+    cluster.run(2)
+    assert seconds_to_deadline(cluster, claim) == pytest.approx(before, abs=4)
+
+
+@pytest.mark.requirement("FREEZE-5")
+def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
+    cluster.machine()
+    cluster.operator.paused_kinds.add(NodeClaim)
+    claim = cluster.claim()
+    cluster.kill()
+    freeze(cluster, 1800)
+    cluster.run(1900)
+    cluster.start()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-5")
+def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
+    cluster.machine()
+    freeze(cluster, 600)
+    cluster.run(1)
+    claim = cluster.claim()
+    window = seconds_to_deadline(cluster, claim)
+    cluster.run(500)
+    freeze(cluster, 1500)
+    cluster.run(1495)
+    assert frozen_condition(cluster)
+    freeze(cluster, 100)
+    cluster.run(90)
+    assert seconds_to_deadline(cluster, claim) == pytest.approx(window + 10, abs=5)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-3")
+def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    for number in range(3):
+        cluster.pod(f"app{number}", labels={"app": "web"})
+    cluster.create_pdb("web", {"app": "web"})
+    cluster.delete_claim(claim)
+    cluster.run(200)
+    before = drain_state(cluster)
+    assert before == (True, [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], 3)
+    freeze(cluster, 900)
+    cluster.run(890)
+    assert drain_state(cluster) == before
+    assert is_waiting_for_freeze(cluster, cluster.slot())
+    assert job_commands(cluster) == ["on"]
+    cluster.run(10 + 290)
+    assert cluster.power() == "up", "the drain timeout restarts after the freeze"
+    assert len(workloads(cluster)) == 3
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.requirement("FREEZE-2")
+def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.pod("app")
+    freeze(cluster, 3600)
+    cluster.run(1)
+    cluster.delete_claim(claim)
+    cluster.run(900)
+    assert drain_state(cluster) == (False, [], 1)
+    unfreeze(cluster)
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
+
+
+def creates_job(method, target, body):
+    """Return True for a request that creates a Job. The uncached check follows that request."""
+    del body
+    return method == "POST" and target.partition("?")[0].endswith("/jobs") and "dryRun" not in target
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-1")
+@pytest.mark.parametrize("kills", [False, True])
+@pytest.mark.parametrize("kind", ["startup", "shutdown"])
+def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, kind, kills):
+    cluster.machine()
+    claim = cluster.claim() if kind == "startup" else cluster.ready()
+    injection = RequestHook(cluster, creates_job, action=lambda: freeze(cluster, 1200), kills=kills)
+    if kind == "shutdown":
+        cluster.delete_claim(claim)
+    cluster.until("the freeze", lambda: injection.triggered, within=60)
+    if kills:
+        cluster.restart()
+    cluster.run(1100)
+    [job] = [job for job in cluster.jobs() if not job.finished]
+    assert job.suspended
+    before = job_commands(cluster)
+    assert before == ([] if kind == "startup" else ["on"])
+    cluster.run(200)
+    if kind == "startup":
+        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
+        assert cluster.refetch(claim).status.attempt == 1
+    else:
+        cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
+    assert job_commands(cluster) == [*before, "on" if kind == "startup" else "off"]
+
+
+@pytest.mark.requirement("FREEZE-8")
+def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
+    cluster.machine()
+    claim = cluster.claim()
+    RequestHook(cluster, creates_job, action=lambda: freeze(cluster, 36000))
+    cluster.run(100)
+    cluster.delete_claim(claim)
+    cluster.until("it ended", lambda: cluster.phase(claim) in {"completed", "gone"}, within=300)
+    assert job_commands(cluster) == []
+    assert cluster.client.list(Job, "lab").items == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-7")
+def test_reclaim_works_during_freeze(cluster):
+    cluster.machine(slot={"killIfCommands": ["game"]})
+    claim = cluster.ready()
+    cluster.pod("app")
+    freeze(cluster, 3600)
+    cluster.run(5)
+    body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m").status.phase == "Held", within=60)
+    assert workloads(cluster) == []
+    assert cluster.reason(claim) == "EmergencyReclaim"
+    assert cluster.power() == "up"
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-6")
+def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
+    cluster.machine("m")
+    claim = cluster.ready()
+    freeze(cluster, 3600, "new router")
+    cluster.run(5)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(1500)
+    assert cluster.phase(claim) == "ready"
+    set_freeze_annotation(cluster, None)
+    cluster.run(cluster.settings.boot_window() - 60)
+    assert cluster.phase(claim) == "ready", "the grace period restarts after the freeze"
+    cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=200)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FREEZE-12")
+@pytest.mark.parametrize("value", ["", "18:00", "tomorrow", "[]", '{"until": 5}', '{"reason": "breaker"}'])
+def test_unparsable_freeze_lasts_until_corrected(cluster, value):
+    cluster.machine()
+    set_freeze_annotation(cluster, value)
+    cluster.run(1)
+    claim = cluster.claim()
+    cluster.run(1800)
+    assert cluster.phase(claim) == "pending"
+    assert frozen_condition(cluster).reason == "FreezeUnreadable"
+    assert names.ANNOTATION_FREEZE in frozen_condition(cluster).message
+    set_freeze_annotation(cluster, None)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
+
+
+@pytest.mark.slow
+def test_plain_timestamp_is_valid_freeze_annotation(cluster):
+    cluster.machine()
+    set_freeze_annotation(cluster, format_time(cluster.time.now().replace(microsecond=0) + timedelta(seconds=1800)))
+    cluster.run(1)
+    claim = cluster.claim()
+    cluster.run(1790)
+    assert cluster.phase(claim) == "pending"
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
+
+
+@pytest.mark.requirement("FREEZE-9")
+def test_autoscaler_cannot_resize_frozen_pool(cluster):
+    for name in ("m", "n"):
+        cluster.machine(name)
+    claim = cluster.ready("m")
+    freeze(cluster, 600)
+    cluster.run(1)
+    pool, scaler = cluster.provider()
+    view = pool.view("pool")
+    assert (view.min_size, view.target, view.max_size) == (1, 1, 1)
+    with pytest.raises(CallError, match=r"n: pool pool is frozen until .*: new breaker"):
+        scaler.increase("pool", 1)
+    node = cluster.node("m")
+    with pytest.raises(CallError, match="m stays: pool pool is frozen until"):
+        scaler.delete("pool", [NodeRef(node.name, node.spec.provider_id)])
+    assert cluster.phase(claim) == "ready"
+    assert not cluster.refetch(claim).deleting
+    cluster.run(600)
+    pool, _ = cluster.provider()
+    assert (pool.view("pool").min_size, pool.view("pool").max_size) == (0, 2)
+
+
+def test_freeze_and_thaw_commands_freeze_and_unfreeze_pools(cluster, monkeypatch, capsys):
+    def printed():
+        output = capsys.readouterr()
+        return [line for line in output.out.splitlines() if line.startswith("pool")], output.err
+
+    for command in (cli_freeze, cli_thaw):
+        monkeypatch.setattr(command, "connected", lambda *_: nullcontext((cluster.client, "lab", cluster.clock)))
+    cluster.group("other")
+    cluster.machine(boot_seconds=100)
+    claim = cluster.claim()
+    cluster.script("on", "m", seconds=30)
+    cluster.run(5)
+    cli_freeze.freeze(until="90m", reason="new breaker")
+    lines, warned = printed()
+    assert [line.split(" until ")[0] for line in lines] == ['pool "other" is frozen', 'pool "pool" is frozen']
+    assert all(" Mar " in line and line.endswith(", for 1 h 30 min") for line in lines)
+    assert f"still running: Job {claim.name}-startup" in warned
+    cluster.run(5)
+    assert "new breaker" in frozen_condition(cluster).message
+    frozen_since = FreezeAnnotation.read(cluster.get(Group, "pool")).since
+    cli_freeze.freeze("pool", until="2h")
+    assert FreezeAnnotation.read(cluster.get(Group, "pool")).since == frozen_since, (
+        "extending a freeze keeps its start time"
+    )
+    cluster.run(5)
+    capsys.readouterr()
+    cli_thaw.thaw("pool")
+    cli_thaw.thaw("pool")
+    assert printed()[0] == ['pool "pool" goes on', 'pool "pool" is not frozen']
+    cluster.run(5)
+    assert frozen_condition(cluster) is None
+    assert cluster.condition(cluster.get(Group, "other"), GroupCondition.FROZEN)
+    set_freeze_annotation(cluster, "nonsense")
+    cli_thaw.thaw()
+    cluster.run(5)
+    assert frozen_condition(cluster) is None
+    with pytest.raises(CommandError, match='no pool "rack" in namespace lab; there is: other, pool'):
+        cli_freeze.freeze("rack", until="90m")

@@ -1,0 +1,493 @@
+"""Startup and shutdown of a slot: the lock, Jobs, the readiness gate, retries and claim cleanup."""
+
+from datetime import datetime, timedelta
+
+import pytest
+from virtual.queries import (
+    annotation_history,
+    annotation_value,
+    field_history,
+    is_off_and_idle,
+    job_commands,
+    operator_writes_to,
+    value_at,
+)
+from virtual.third_parties import add_foreign_lock
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim
+from homelab_autoscaler.runtime import MergePatch
+
+CILIUM_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+
+
+def lock_annotations(cluster):
+    """Return the slot's lock annotations, keyed by name without the domain prefix."""
+    slot_annotations = cluster.slot().metadata.annotations
+    return {
+        key.partition("/")[2]: value
+        for key, value in slot_annotations.items()
+        if key.startswith("homelab-autoscaler.dev/")
+    }
+
+
+def wait_for_phase(cluster, claim, *phases):
+    cluster.until("ended", lambda: cluster.phase(claim) in phases)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-171", "STATE-104", "STATE-106")
+def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
+    """The Job takes four minutes and readiness another three, which exceeds the lock timeout."""
+    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=380.0)
+    cluster.script("on", "m", seconds=250)
+    claim = cluster.claim()
+    cluster.until("locked", lambda: lock_annotations(cluster), step=0.1)
+    assert lock_annotations(cluster) | {"lock-timestamp": ""} == {
+        "operation-lock": "scale-up",
+        "lock-owner": "manager-1/1",
+        "lock-timestamp": "",
+        "lock-timeout": "300",
+    }
+    lock_timestamps = set()
+    while cluster.phase(claim) != "ready":
+        since = datetime.fromisoformat(lock_annotations(cluster)["lock-timestamp"])
+        assert cluster.clock.now() < since + timedelta(seconds=300)
+        lock_timestamps.add(since)
+        cluster.run(5)
+    assert max(lock_timestamps) - min(lock_timestamps) >= timedelta(seconds=300)
+    assert lock_annotations(cluster) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-107")
+@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
+def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, kind):
+    """Otherwise the lock of the previous process would expire during the operation."""
+    cluster.group(maxNodeProvisionTime="30m")
+    slow = {"image": "power", "timeoutSeconds": 900}
+    cluster.machine(
+        slot={f"{word}PodSpec": {**slow, "command": [to, "m"]} for word, to in (("startup", "on"), ("shutdown", "off"))}
+    )
+    claim = cluster.ready() if kind == "scale-down" else cluster.claim()
+    cluster.script("on" if kind == "scale-up" else "off", "m", seconds=800)
+    if kind == "scale-down":
+        cluster.set_behaviour("m", power_off="lie")
+        cluster.delete_claim(claim)
+    cluster.until("it runs", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
+    cluster.run(100)
+    cluster.restart()
+    cluster.run(1)
+    for _ in range(60):
+        current_lock = lock_annotations(cluster)
+        assert (current_lock["operation-lock"], current_lock["lock-owner"]) == (kind, "manager-2/2")
+        assert cluster.clock.now() < datetime.fromisoformat(current_lock["lock-timestamp"]) + timedelta(seconds=300)
+        cluster.run(10)
+    if kind == "scale-up":
+        wait_for_phase(cluster, claim, "ready")
+        assert lock_annotations(cluster) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
+@pytest.mark.parametrize(
+    ("kind", "end"),
+    [
+        ("scale-up", "StartupJobFailed"),
+        ("scale-up", "StartupJobTimeout"),
+        ("scale-up", "ReadinessGateTimeout"),
+        ("scale-down", "ShutdownJobFailed"),
+        ("scale-down", "ShutdownJobTimeout"),
+        ("scale-down", "off"),
+    ],
+)
+def test_lock_is_released_however_operation_ends(cluster, kind, end):
+    cluster.machine()
+    script = {"JobFailed": {"sends": 0, "code": 1}, "JobTimeout": {"sends": 0, "hangs": True}}
+    failure = next((how for which, how in script.items() if which in end), {})
+    if kind == "scale-up":
+        cluster.set_behaviour("m", join_refused=end == "ReadinessGateTimeout")
+        cluster.script("on", "m", **failure)
+        claim = cluster.claim()
+        wait_for_phase(cluster, claim, "failed")
+        assert cluster.reason(claim) == end
+    else:
+        claim = cluster.ready()
+        cluster.script("off", "m", **failure)
+        cluster.delete_claim(claim)
+        if end == "off":
+            cluster.until("off", lambda: is_off_and_idle(cluster))
+        else:
+            cluster.until("reported", lambda: end in cluster.reasons("m"))
+            assert cluster.phase(claim) == "ready", "a shutdown that failed ends no claim"
+    cluster.run(0.1)
+    lock_history = annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)
+    assert lock_history[lock_history.index(kind) + 1] is None
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-169", "STATE-105", "STATE-114", "STATE-115", "STATE-116", "STATE-117")
+@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
+def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cluster, kind):
+    cluster.machine()
+    cluster.run(1)
+    claim = cluster.ready() if kind == "scale-down" else None
+    add_foreign_lock(cluster, kind, 240)
+    since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
+    if claim is None:
+        claim = cluster.claim()
+    else:
+        cluster.delete_claim(claim)
+    cluster.run(235)
+    assert not [write for write in cluster.writes(since) if write.resource in {"jobs", "pods"}]
+    assert operator_writes_to(cluster, CoreNode, "node-m", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "status.phase", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "metadata.finalizers", since) == []
+    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts", since) == []
+    assert [write for write in operator_writes_to(cluster, Node, "m", since) if write.subresource == ""] == []
+    assert cluster.slot().status.phase == ("pending" if kind == "scale-up" else "draining"), (
+        "the status is still updated"
+    )
+    deferred = [entry for entry in cluster.reported if entry.reason in {"ScaleUpDeferred", "ScaleDownDeferred"}]
+    assert {(entry.name, entry.type, entry.reason) for entry in deferred} == {
+        ("m", "Normal", "ScaleUpDeferred" if kind == "scale-up" else "ScaleDownDeferred")
+    }
+    assert "somebody/99" in deferred[0].message
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, (
+        "the controller must wait for the lock to expire without polling"
+    )
+    until = cluster.until("it runs", lambda: len(job_commands(cluster)) == (1 if kind == "scale-up" else 2), step=0.5)
+    assert until <= 10
+    if kind == "scale-up":
+        wait_for_phase(cluster, claim, "ready")
+    else:
+        cluster.until("off", lambda: is_off_and_idle(cluster))
+
+
+@pytest.mark.requirement("STATE-115")
+def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
+    cluster.machine(on=True, boot_seconds=10)
+    cluster.until("on", lambda: cluster.slot().status.power_state == "on")
+    claim = cluster.claim()
+    cluster.run(200)
+    add_foreign_lock(cluster, "scale-down", 300)
+    cluster.run(290)
+    assert cluster.phase(claim) == "pending"
+    assert ("m", "Normal", "ScaleUpDeferred") in {(entry.name, entry.type, entry.reason) for entry in cluster.reported}
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert job_commands(cluster) == []
+
+
+@pytest.mark.requirement("STATE-110")
+def test_orphaned_lock_is_removed_when_it_expires(cluster):
+    cluster.machine()
+    cluster.run(1)
+    add_foreign_lock(cluster, "scale-up", 120)
+    cluster.run(118)
+    assert lock_annotations(cluster)["lock-owner"] == "somebody/99"
+    cluster.run(4)
+    assert lock_annotations(cluster) == {}
+    assert job_commands(cluster) == []
+
+
+def job_names_with_labels(cluster, **labels):
+    selector = ",".join(f"{key}={value}" for key, value in labels.items())
+    return [job.name for job in cluster.client.list(Job, "lab", label_selector=selector).items]
+
+
+def owner_references(cluster, job):
+    references = cluster.raw("batch", "jobs", job)["metadata"]["ownerReferences"]
+    return [(entry["kind"], entry["name"], entry.get("controller", False)) for entry in references]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-152", "STATE-153", "STATE-154")
+def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
+    pod = {"image": "power", "ttlSecondsAfterFinished": 900}
+    slot = {"startupPodSpec": {**pod, "command": ["on", "m"]}, "shutdownPodSpec": {**pod, "command": ["off", "m"]}}
+    cluster.machine(slot=slot)
+    claim = cluster.ready()
+    startup = f"{claim.name}-startup"
+    of_slot, of_claim = {names.LABEL_NODE: "m"}, {names.LABEL_NODECLAIM: claim.name}
+    assert (
+        job_names_with_labels(cluster, **of_slot)
+        == job_names_with_labels(cluster, **of_claim)
+        == job_names_with_labels(cluster, type="startup")
+        == [startup]
+    )
+    assert owner_references(cluster, startup) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
+    cluster.delete_claim(claim)
+    cluster.until("shutdown Job created", lambda: job_names_with_labels(cluster, type="shutdown"))
+    (shutdown,) = job_names_with_labels(cluster, type="shutdown")
+    assert (
+        set(job_names_with_labels(cluster, **of_slot))
+        == set(job_names_with_labels(cluster, **of_claim))
+        == {startup, shutdown}
+    )
+    assert owner_references(cluster, shutdown) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("shut down after manual power-on", lambda: len(job_commands(cluster)) == 3)
+    unclaimed_jobs = [job for job in job_names_with_labels(cluster, type="shutdown") if job != shutdown]
+    assert [owner_references(cluster, job) for job in unclaimed_jobs] == [[("Node", "m", True)]], (
+        "without a claim, the slot owns the Job"
+    )
+    cluster.run(600)
+    assert set(job_names_with_labels(cluster, **of_slot)) >= set(unclaimed_jobs), "the Job is kept for the slot's TTL"
+    cluster.run(310)
+    assert job_names_with_labels(cluster, **of_slot) == []
+
+
+@pytest.mark.requirement("CLAIM-18", "STATE-51", "STATE-63", "STATE-126", "STATE-128")
+def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
+    cluster.group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
+    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=150.0)
+    claim = cluster.claim()
+    cluster.until("the node is Ready", lambda: cluster.slot().status.power_state == "on")
+    cluster.run(120)
+    assert cluster.phase(claim) == "booting"
+    assert cluster.slot().status.phase == "booting"
+    assert cluster.target() == 1
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert cluster.slot().status.phase == "ready"
+    assert [(taint.key, taint.value) for taint in cluster.node().spec.taints] == [("example.org/pool", "lab")]
+    assert not cluster.node().spec.unschedulable
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129")
+@pytest.mark.parametrize("stage", ["registration", "readiness"])
+def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, stage):
+    late = stage == "registration"
+    cluster.machine(join_refused=late, startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
+    claim = cluster.claim()
+    if late:
+        cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
+    else:
+        cluster.until("it registers", lambda: cluster.node() is not None)
+    began = cluster.seconds
+    wait_for_phase(cluster, claim, "failed")
+    limit = 390 if late else 240
+    assert limit - 2 <= cluster.seconds - began <= limit + 3
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    warned = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
+    assert [(entry.kind, entry.name, entry.type) for entry in warned] == [("Node", "m", "Warning")]
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+    assert "ready" not in field_history(cluster, Node, "m", "status.phase")
+    assert cluster.target() == 0
+    cluster.set_behaviour("m", join_refused=False, startup_taints=())
+    again = cluster.ready()
+    assert cluster.refetch(again).status.attempt == 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-155", "STATE-130")
+def test_readiness_gate_timeout_removes_operator_cordon(cluster):
+    """Cluster Autoscaler ignores a cordoned node, so the machine could stay on unnoticed."""
+    cluster.group(deleteNodeObjects=False)
+    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
+    cluster.machine("spare")
+    claim = cluster.claim()
+    cluster.until("it registers", lambda: cluster.node() is not None)
+    drain_cordon = {
+        "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
+        "spec": {"unschedulable": True},
+    }
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(drain_cordon))
+    since = cluster.plane.server.store.revision
+    wait_for_phase(cluster, claim, "failed")
+    cordons = [
+        value_at(write.after, "spec.unschedulable") for write in operator_writes_to(cluster, CoreNode, "node-m", since)
+    ]
+    assert cordons[0] in {None, False}
+    assert (
+        annotation_value(operator_writes_to(cluster, CoreNode, "node-m", since)[0].after, names.ANNOTATION_CORDONED_BY)
+        is None
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139")
+def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
+    """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
+    cluster.machine()
+    claim = cluster.ready(call=Call.MANUAL)
+    cluster.script("off", "m", sends=0, code=1)
+    cluster.delete_claim(claim)
+    cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
+    last = cluster.refetch(claim).status
+    assert (last.shutdown_attempts, last.attempt) == (3, 1)
+    assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
+    warned = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
+    assert {(entry.name, entry.type) for entry in warned} == {(claim.name, "Warning")}
+    assert cluster.slot().status.phase == "draining"
+    assert cluster.refetch(claim).committed
+    assert shutdown_job_count(cluster) == 3
+    since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
+    pause_end = last.last_shutdown_attempt_at + timedelta(seconds=1800)
+    cluster.run((pause_end - cluster.clock.now()).total_seconds() - 5)
+    assert shutdown_job_count(cluster) == 3
+    assert [write for write in operator_writes_to(cluster, NodeClaim, claim.name, since) if write.subresource] == []
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 25, (
+        "only resyncs and Job deletions trigger reconciles"
+    )
+    cluster.run(10)
+    assert shutdown_job_count(cluster) == 4
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
+    cluster.scripts.scripts.clear()
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert cluster.slot().status.last_claim.reason == "NodeDeleted"
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-94")
+def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
+    cluster.machine(on=True)
+    cluster.script("off", "m", sends=0, code=1)
+    cluster.until("attempt limit reached", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
+    reconciles = cluster.operator.reconcile_counts["slot"]
+    cluster.run(900)
+    assert shutdown_job_count(cluster) == 3
+    assert cluster.reasons("m").count("NeedsHuman") == 1
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, "the pause must not be a busy loop"
+    assert {entry.name for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("off", lambda: cluster.slot().status.phase == "off")
+    cluster.scripts.scripts.clear()
+    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.until("off again", lambda: job_commands(cluster) == ["off"], within=300)
+    assert shutdown_job_count(cluster) == 4
+
+
+def shutdown_job_count(cluster):
+    """Return how many shutdown Jobs were ever created."""
+    created = [write.name for write in cluster.writes() if (write.verb, write.resource) == ("create", "jobs")]
+    return len([name for name in created if "-shutdown-" in name])
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-140")
+def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    cluster.script("off", "m", sends=0, code=1)
+    cluster.delete_claim(claim)
+    cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
+    cluster.scripts.scripts.clear()
+    reset = {"status": {"shutdownAttempts": 0, "lastShutdownAttemptAt": None}}
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(reset), subresource="status")
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=60)
+    assert shutdown_job_count(cluster) == 4
+
+
+@pytest.mark.requirement("CLAIM-236", "STATE-136")
+def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
+    cluster.machine()
+    cluster.run(600)
+    before = cluster.operator.reconcile_counts["slot"]
+    cluster.run(1500)
+    assert 5 <= cluster.operator.reconcile_counts["slot"] - before <= 6
+    before = cluster.operator.reconcile_counts["slot"]
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {"example.org/look": "please"}}}))
+    cluster.run(1)
+    assert cluster.operator.reconcile_counts["slot"] == before + 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-87", "STATE-37", "STATE-95", "STATE-96", "STATE-97")
+def test_recovered_machine_gets_full_grace_period_on_next_outage(cluster):
+    cluster.machine()
+    claim = cluster.ready()
+    for downtime in (600, 640):
+        cluster.call_in_loop(cluster.at("m").cut_power)
+        cluster.until("seen", lambda: off_since(cluster, claim))
+        since = off_since(cluster, claim)
+        cluster.run(downtime)
+        assert (cluster.phase(claim), off_since(cluster, claim)) == ("ready", since)
+        assert cluster.slot().status.phase == "booting"
+        cluster.call_in_loop(cluster.at("m").press_button)
+        cluster.until("back", lambda: cluster.slot().status.phase == "ready")
+        assert off_since(cluster, claim) is None
+    assert job_commands(cluster) == ["on"]
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.until("seen", lambda: off_since(cluster, claim))
+    since = off_since(cluster, claim)
+    wait_for_phase(cluster, claim, "failed")
+    status = cluster.refetch(claim).status
+    assert status.reason == "MachineGone"
+    assert timedelta(seconds=730) <= status.finished_at - since <= timedelta(seconds=732)
+    cluster.until("free", lambda: cluster.slot().status.phase == "off")
+    assert cluster.increase()
+
+
+def off_since(cluster, claim):
+    """Return the time since which the claim reports its machine as off, or None."""
+    observed_off = cluster.condition(cluster.refetch(claim), ClaimCondition.MACHINE_OBSERVED_OFF)
+    return observed_off and observed_off.last_transition_time
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STATE-27")
+def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
+    cluster.machine(on=True)
+    cluster.until("on", lambda: cluster.node() is not None)
+    cluster.pod("stays")
+    cluster.create_pdb("never", {"app": "stays"})
+    cluster.until("draining", lambda: cluster.node().spec.unschedulable)
+    reconciles = cluster.operator.reconcile_counts["slot"]
+    cluster.run(60)
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 65, "one step of the drain a second"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-163", "STATE-149")
+@pytest.mark.parametrize("own", [None, 240])
+def test_finished_claim_is_deleted_after_default_or_custom_ttl(cluster, own):
+    cluster.machine()
+    cluster.script("on", "m", sends=0, code=1)
+    claim = cluster.claim(ttl_seconds_after_finished=own)
+    wait_for_phase(cluster, claim, "failed")
+    until = cluster.refetch(claim).status.finished_at + timedelta(seconds=own or 3600)
+    cluster.run((until - cluster.clock.now()).total_seconds() - 2)
+    assert cluster.phase(claim) == "failed"
+    cluster.run(4)
+    assert cluster.phase(claim) == "gone"
+    assert cluster.slot().status.last_claim.uid == claim.uid
+
+
+@pytest.mark.requirement("STATE-64", "STATE-148")
+def test_deleting_slot_deletes_its_pending_claim(cluster):
+    cluster.machine()
+    cluster.run(1)
+    add_foreign_lock(cluster, "scale-up", 3600)
+    claim = cluster.claim()
+    cluster.run(5)
+    assert claim.metadata.owner_references[0].kind == "Node"
+    cluster.client.delete(Node, "m", "lab")
+    cluster.until("gone", lambda: cluster.slot() is None, within=60)
+    cluster.until("its claim went with it", lambda: cluster.phase(claim) == "gone", within=60)
+    assert cluster.commands() == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("CLAIM-26", "STATE-64", "STATE-145")
+@pytest.mark.parametrize("newest", ["pending", "ready"])
+def test_newest_active_claim_owns_slot_and_supersedes_others(cluster, newest):
+    """This API server has no validating webhook, so it accepts duplicate claims."""
+    cluster.machine()
+    first = cluster.ready() if newest == "ready" else None
+    cluster.kill()
+    claims = [first] if first else []
+    for name in ("one", "two", "three"):
+        cluster.run(2)
+        claims.append(cluster.create_manual_claim(name))
+    cluster.start()
+    cluster.until("ready", lambda: cluster.phase(claims[-1]) == "ready")
+    assert [cluster.reason(claim) for claim in claims[:-1]] == ["Superseded"] * (len(claims) - 1)
+    assert all(cluster.reasons(claim.name).count("ClaimSuperseded") == 1 for claim in claims[:-1])
+    cluster.run(900)
+    assert cluster.phase(claims[-1]) == "ready"
+    assert job_commands(cluster) == ["on"], "one machine, one power-on"

@@ -1,0 +1,467 @@
+"""Timeouts, messages and power commands for each startup step, from the Job to the readiness gate."""
+
+import json
+
+import pytest
+from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.denials import RBAC_DENIAL, DenialResponse, RequestDenier, RequestPattern
+from virtual.drivers import redfish_slot_spec
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.settings import Settings
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+
+SHORT_TIMEOUTS = Settings(
+    job_timeout=20, monitor_poll=7, registration_wait=9, gate_timeout=24, uncordon_retry_max=7, lock_timeout=30
+)
+"""These settings allow 127 seconds for a whole startup."""
+NOT_READY_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+MACHINE_IDS = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
+
+
+@pytest.fixture
+def cluster():
+    with VirtualCluster(settings=SHORT_TIMEOUTS) as running:
+        running.start()
+        yield running
+
+
+def startup_spec(**fields):
+    return {"startupPodSpec": {"image": "power", "command": ["on", "m"], **fields}}
+
+
+def wait_for_phase(cluster, claim, phase):
+    """Wait for the phase. Return the claim's status and the seconds since the claim was created."""
+    cluster.until(phase, lambda: cluster.phase(claim) == phase, within=200)
+    status = cluster.refetch(claim).status
+    return status, ((status.finished_at or status.ready_at) - claim.metadata.creation_timestamp).total_seconds()
+
+
+def event_messages(cluster, reason):
+    return [event.message for event in cluster.reported if event.reason == reason]
+
+
+def is_locked(cluster):
+    return names.ANNOTATION_LOCK in cluster.slot().metadata.annotations
+
+
+def delete_jobs(cluster):
+    for job in cluster.jobs():
+        cluster.client.delete(Job, job.name, NAMESPACE, propagation="Background")
+
+
+def creates_job(method, target, _body):
+    return method == "POST" and target.endswith("/jobs")
+
+
+def sets_phase_booting(_method, target, body):
+    return "/nodeclaims/" in target and b'"booting"' in body
+
+
+def unsuspends_job(method, target, body):
+    return method == "PATCH" and "/jobs/" in target and b"suspend" in body
+
+
+def deny_requests(cluster, method, path, answer=RBAC_DENIAL):
+    denier = RequestDenier([(RequestPattern(method, path), answer)])
+    cluster.intercept_requests(denier.respond)
+    return denier
+
+
+@pytest.mark.parametrize(
+    ("script", "timeout", "reason", "seconds", "detail", "commands"),
+    [
+        ({"code": 1, "seconds": 2}, 300, "StartupJobFailed", 3, "backoff limit", ["on", "off"]),
+        ({"image_missing": True}, 5, "StartupJobTimeout", 6, "no container of it ever ran", []),
+        ({"seconds": 100}, 300, "StartupJobTimeout", 27, "it did not finish within 20s", ["on", "off"]),
+    ],
+    ids=["script fails", "image is missing", "Job controller does not end the Job"],
+)
+def test_failed_startup_job_fails_claim_and_powers_off_only_if_it_ran(
+    cluster, script, timeout, reason, seconds, detail, commands
+):
+    cluster.machine(slot=startup_spec(timeoutSeconds=timeout), dead=True)
+    cluster.script("on", "m", **script)
+    claim = cluster.claim()
+    status, elapsed = wait_for_phase(cluster, claim, "failed")
+    assert (status.reason, elapsed) == (reason, pytest.approx(seconds, abs=1))
+    assert detail in status.message
+    cluster.until("released", lambda: not cluster.refetch(claim).committed, within=60)
+    assert cluster.commands() == commands
+
+
+def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
+    cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_failure_target_grace": 4})
+    cluster.restart()
+    cluster.machine()
+    cluster.script("on", "m", hangs=True)
+    claim = cluster.claim()
+    cluster.run(3)
+    (job,) = cluster.jobs()
+    target = {"type": "FailureTarget", "status": "True", "reason": "DeadlineExceeded", "message": "too late"}
+    conditions = [{**target, "lastTransitionTime": cluster.clock.now().isoformat()}]
+    cluster.client.patch(
+        Job, job.name, NAMESPACE, MergePatch({"status": {"conditions": conditions}}), subresource="status"
+    )
+    cluster.operator.sync_caches()
+    cluster.operator.paused_kinds.add(
+        Job
+    )  # Hide the Failed condition from the operator, as happens when a pod does not stop.
+    status, elapsed = wait_for_phase(cluster, claim, "failed")
+    assert (status.reason, elapsed) == ("StartupJobTimeout", 7)
+    assert "too late" in status.message
+
+
+def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
+    cluster.machine(boot_seconds=20)
+    claim = cluster.claim()
+    cluster.run(3)
+    (job,) = cluster.jobs()
+    committed = cluster.condition(cluster.refetch(claim), "MachineCommitted")
+    assert committed.message == f"Job {job.name} asked machine m to start"
+    delete_jobs(cluster)
+    cluster.run(1)
+    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobVanished"
+    assert wait_for_phase(cluster, claim, "ready")[0].reason == "MachineReady"
+    assert event_messages(cluster, "JobVanished") == [f"Job {job.name} is gone, and nobody saw how it ended"]
+    assert (cluster.commands(), is_locked(cluster)) == (["on"], False)
+
+
+def test_startup_job_removed_after_ttl_is_not_reported_as_lost(cluster):
+    cluster.settings = Settings(registration_wait=900)
+    cluster.machine(dead=True)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.kill()
+    cluster.run(603)
+    cluster.start()
+    cluster.run(2)
+    assert (cluster.phase(claim), cluster.jobs(), event_messages(cluster, "JobVanished")) == ("booting", [], [])
+
+
+def test_startup_job_missing_from_cache_is_not_reported_as_lost(cluster):
+    cluster.machine(boot_seconds=5)
+    cluster.operator.paused_kinds.add(Job)
+    wait_for_phase(cluster, cluster.claim(), "ready")
+    assert (cluster.commands(), event_messages(cluster, "JobVanished")) == (["on"], [])
+
+
+def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
+    cluster.machine(boot_seconds=2)
+    claim = cluster.claim()
+
+    def create_conflicting_job(method, target, body):
+        if creates_job(method, target, body) and not cluster.jobs():
+            pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "other"}]}
+            metadata = {"name": json.loads(body)["metadata"]["name"]}
+            cluster.client.create_json(
+                Job, {"metadata": metadata, "spec": {"suspend": True, "template": {"spec": pod}}}, NAMESPACE
+            )
+
+    cluster.operator.client.transport.before = create_conflicting_job
+    cluster.run(12)
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "JobNameTaken"
+    assert (cluster.phase(claim), cluster.commands(), is_locked(cluster)) == ("pending", [], False)
+    cluster.operator.client.transport.before = lambda *_: None
+    delete_jobs(cluster)
+    assert cluster.until("powered on", cluster.commands) <= 4
+
+
+@pytest.mark.parametrize(
+    ("answer", "commands"),
+    [(RBAC_DENIAL, []), (DenialResponse(504, "Timeout", "no reply"), ["off"])],
+    ids=["rejected", "unknown"],
+)
+def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, answer, commands):
+    cluster.machine()
+    denier = deny_requests(cluster, "POST", ".*/jobs", answer)
+    claim = cluster.claim()
+    cluster.run(3)
+    cluster.delete_claim(claim)
+    denier.rules.clear()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=200)
+    assert cluster.commands() == commands
+
+
+def test_claim_deleted_while_image_is_missing_needs_no_shutdown(cluster):
+    cluster.machine()
+    cluster.script("on", "m", image_missing=True)
+    claim = cluster.claim()
+    cluster.run(10)
+    cluster.delete_claim(claim)
+    assert cluster.until("gone", lambda: cluster.phase(claim) == "gone") <= 3
+    assert (cluster.commands(), cluster.jobs(), is_locked(cluster)) == ([], [], False)
+
+
+def test_startup_is_retried_with_new_job_when_pod_is_rejected(cluster):
+    cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_pod_wait": 4, "idle_resync": 10})
+    cluster.restart()
+    cluster.machine(boot_seconds=2)
+    cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/pods", message="quota"))
+    claim = cluster.claim()
+    assert cluster.until("deferred", lambda: event_messages(cluster, "ScaleUpDeferred")) == 4
+    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at, is_locked(cluster)) == ([], None, False)
+    cluster.plane.server.faults.clear()
+    status, _ = wait_for_phase(cluster, claim, "ready")
+    assert (status.reason, status.attempt, cluster.commands()) == ("MachineReady", 1, ["on"])
+
+
+def reclaim(cluster, _claim):
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+
+
+@pytest.mark.parametrize(
+    ("when", "change", "why", "commands"),
+    [
+        (sets_phase_booting, VirtualCluster.delete_claim, "the law does not ask for StartNode any more", []),
+        (unsuspends_job, VirtualCluster.delete_claim, "its claim wants the machine no more", ["off"]),
+        (unsuspends_job, reclaim, "the machine is in its owner's hands", []),
+    ],
+    ids=["claim deleted before", "claim deleted after", "reclaimed after"],
+)
+def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, when, change, why, commands):
+    cluster.machine()
+    claim = cluster.claim()
+    RequestHook(cluster, when, action=lambda: change(cluster, claim))
+    cluster.run(10)
+    assert [text.partition(" was not released: ")[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [why]
+    assert (cluster.commands(), is_locked(cluster)) == (commands, False)
+
+
+def test_shutdown_job_is_deleted_if_claim_arrives_during_unsuspend(cluster):
+    cluster.machine(boot_seconds=2)
+    cluster.delete_claim(cluster.ready())
+    injection = RequestHook(cluster, unsuspends_job, action=lambda: cluster.create_manual_claim("new"))
+    cluster.run(10)
+    assert (injection.triggered, cluster.commands()) == (True, ["on"])
+
+
+def test_startup_job_is_recreated_if_slot_changes_before_unsuspend(cluster):
+    cluster.machine()
+    cluster.machine("other", declare=False)
+    edit = MergePatch({"spec": {"startupPodSpec": {"command": ["on", "other"]}}})
+    RequestHook(cluster, creates_job, action=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
+    claim = cluster.claim()
+    cluster.run(3)
+    assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
+    assert cluster.refetch(claim).status.job_name == cluster.jobs()[0].name
+
+
+def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
+    for name in ("m", "n"):
+        cluster.machine(name, slot=redfish_slot_spec(name))
+    cluster.claim("m")
+    cluster.until("finished", lambda: any(job.finished for job in cluster.jobs()))
+    claim = cluster.claim("n")
+    cluster.run(2)
+    assert cluster.refetch(claim).status.power_requested_at is None
+    cluster.run(5)
+    first, second = cluster.jobs()
+    assert (second.status.start_time - first.status.completion_time).total_seconds() == 5
+    assert event_messages(cluster, "ScaleUpDeferred") == []
+
+
+@pytest.mark.parametrize(
+    ("pool", "slot", "seconds", "message"),
+    [
+        ({"maxNodeProvisionTime": "133s"}, {}, 35, "node node-m did not register within 35s"),
+        ({}, redfish_slot_spec("m", sleep="restart"), 29, "does it restart its kubelet when it wakes?"),
+    ],
+    ids=["slow pool", "machine that sleeps"],
+)
+def test_claim_fails_if_node_does_not_register_in_time(cluster, pool, slot, seconds, message):
+    cluster.group(**pool)
+    cluster.machine(slot=slot, dead=True)
+    cluster.script("on", "m", seconds=5)
+    status, elapsed = wait_for_phase(cluster, cluster.claim(), "failed")
+    assert (status.reason, elapsed) == ("ReadinessGateTimeout", seconds)
+    assert status.message.endswith(message)
+
+
+def test_claim_fails_if_node_keeps_readiness_taint(cluster):
+    cluster.group(maxNodeProvisionTime="133s")
+    cluster.machine(boot_seconds=5, taints=(NOT_READY_TAINT,))
+    claim = cluster.claim()
+    cluster.until("registered", cluster.node)
+    registered = cluster.node().metadata.creation_timestamp
+    status, _ = wait_for_phase(cluster, claim, "failed")
+    assert (status.reason, (status.finished_at - registered).total_seconds()) == ("ReadinessGateTimeout", 30)
+    assert NOT_READY_TAINT["key"] in status.message
+    assert status.message.endswith(", 30s after it registered")
+    assert event_messages(cluster, "UncordonRefused") == []
+
+
+def test_gate_timeout_starts_at_job_end_if_node_registers_first(cluster):
+    cluster.machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
+    cluster.script("on", "m", seconds=10)
+    assert wait_for_phase(cluster, cluster.claim(), "failed")[1] == 34
+
+
+@pytest.mark.parametrize(
+    "answer", [RBAC_DENIAL, DenialResponse(503, "ServiceUnavailable", "try later")], ids=["403", "503"]
+)
+def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, answer):
+    cluster.machine(boot_seconds=2)
+    deny_requests(cluster, "PATCH", "/api/v1/nodes/node-m", answer)
+    status, elapsed = wait_for_phase(cluster, cluster.claim(), "failed")
+    assert status.reason == "ReadinessGateTimeout"
+    assert answer.message in status.message
+    assert elapsed >= 27
+
+
+def test_gate_removes_cordon_left_by_earlier_drain(cluster):
+    cluster.machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
+    claim = cluster.claim()
+    cluster.run(8)
+    cordon = {
+        "spec": {"taints": [], "unschedulable": True},
+        "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
+    }
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
+    assert wait_for_phase(cluster, claim, "ready")[1] < 20
+    assert not cluster.node().spec.unschedulable
+
+
+def test_gate_stays_closed_if_node_is_usable_only_in_cache(cluster):
+    cluster.machine(boot_seconds=2)
+    cluster.script("on", "m", seconds=8)
+    claim = cluster.claim()
+    cluster.run(7)
+    injection = RequestHook(
+        cluster,
+        lambda method, target, _: method == "GET" and target.endswith("/nodes/node-m"),
+        before=True,
+        action=lambda: cluster.taint(NOT_READY_TAINT),
+    )
+    cluster.run(8)
+    assert (injection.triggered, cluster.phase(claim)) == (True, "booting")
+    cluster.taint()
+    cluster.run(1)
+    assert cluster.phase(claim) == "ready"
+
+
+def test_gate_stays_closed_for_deleted_claim_when_cache_is_stale(cluster):
+    cluster.machine(boot_seconds=4)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.operator.paused_kinds.add(NodeClaim)
+    cluster.delete_claim(claim)
+    cluster.run(16)
+    assert (cluster.power(), cluster.phase(claim)) == ("up", "booting")
+
+
+def test_node_with_ids_of_another_running_machine_waits_one_minute_at_gate(cluster):
+    cluster.group(maxNodeProvisionTime="4m")
+    for name in ("a", "m"):
+        cluster.machine(name, boot_seconds=2, says=MACHINE_IDS)
+    cluster.ready("a")
+    status, _ = wait_for_phase(cluster, cluster.claim(), "ready")
+    assert (status.ready_at - cluster.node().metadata.creation_timestamp).total_seconds() == 60
+
+
+def test_machine_of_another_slot_fails_gate_and_is_not_labelled(cluster):
+    cluster.machine(dead=True)
+    cluster.machine("b", boot_seconds=2, says=MACHINE_IDS)
+    cluster.ready("b")
+    cluster.call_in_loop(cluster.at("b").cut_power)
+    cluster.client.delete(CoreNode, "node-b", None)
+    cluster.rename_node("b", "node-m")
+    claim = cluster.claim()
+    cluster.call_in_loop(cluster.at("b").press_button)
+    status, _ = wait_for_phase(cluster, claim, "failed")
+    assert (status.reason, "slot lab/b" in status.message) == ("ReadinessGateTimeout", True)
+    assert names.LABEL_NODE not in cluster.node().metadata.labels
+
+
+@pytest.mark.parametrize(
+    ("machine", "script", "reason"),
+    [
+        ({"dead": True}, {"hangs": True}, "StartupJobTimeout"),
+        ({"dead": True}, {}, "ReadinessGateTimeout"),
+        ({"boot_seconds": 2, "taints": (NOT_READY_TAINT,)}, {}, "ReadinessGateTimeout"),
+    ],
+    ids=["Job", "registration", "readiness"],
+)
+def test_timeout_that_passed_during_operator_downtime_applies_on_restart(cluster, machine, script, reason):
+    cluster.machine(**machine)
+    cluster.script("on", "m", **script)
+    claim = cluster.claim()
+    cluster.run(2)
+    cluster.kill()
+    cluster.run(38)
+    cluster.start()
+    status, elapsed = wait_for_phase(cluster, claim, "failed")
+    assert (status.reason, elapsed) == (reason, 40)
+
+
+def claim_running_machine(cluster, **spec):
+    cluster.kill()
+    cluster.machine(on=True, boot_seconds=2)
+    cluster.run(5)
+    claim = cluster.create_manual_claim("mine", **spec)
+    cluster.start()
+    return claim
+
+
+@pytest.mark.parametrize(("call", "seconds"), [(Call.MANUAL, 30), (Call.ADOPT, 0)])
+def test_running_machine_is_adopted_after_lock_timeout_or_immediately_on_request(cluster, call, seconds):
+    claim = claim_running_machine(cluster, call=call)
+    status, elapsed = wait_for_phase(cluster, claim, "ready")
+    assert (status.reason, elapsed, status.power_requested_at) == (
+        "MachineAdopted",
+        pytest.approx(seconds, abs=1),
+        None,
+    )
+    assert cluster.condition(cluster.refetch(claim), "MachineCommitted").message == "machine m was on already"
+    assert (cluster.commands(), cluster.refetch(claim).committed) == ([], True)
+
+
+def test_running_machine_with_unreadable_lease_is_adopted_one_minute_later(cluster):
+    claim = claim_running_machine(cluster)
+    deny_requests(cluster, "GET", ".*/leases/node-m")
+    assert 90 <= wait_for_phase(cluster, claim, "ready")[1] <= 97
+
+
+def leave_stale_node(cluster):
+    """Stop the operator and return the stale Node object of a machine that lost power."""
+    cluster.kill()
+    cluster.machine(on=True, boot_seconds=2)
+    cluster.run(5)
+    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.run(60)
+    return cluster.node()
+
+
+@pytest.mark.parametrize(
+    ("delete", "allowed", "reported"),
+    [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeleteRefused"})],
+)
+def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
+    cluster.group(deleteNodeObjects=delete)
+    old = leave_stale_node(cluster)
+    if not allowed:
+        deny_requests(cluster, "DELETE", "/api/v1/nodes/node-m")
+    claim = cluster.claim()
+    cluster.start()
+    wait_for_phase(cluster, claim, "ready")
+    assert (cluster.node().uid != old.uid) is (delete and allowed)
+    assert {"StaleNodeDeleted", "NodeDeleteRefused", "NodeDeletionWaits"} & set(cluster.reasons()) == reported
+
+
+def test_deleted_claim_powers_nothing_on_when_cache_is_stale(cluster):
+    cluster.machine()
+    cluster.run(1)
+    claim = cluster.claim()
+    cluster.operator.sync_caches()
+    cluster.operator.paused_kinds.add(NodeClaim)
+    cluster.delete_claim(claim)
+    cluster.create_manual_claim(claim.name)
+    cluster.run(3)
+    assert (cluster.jobs(), is_locked(cluster), cluster.claims()[0].committed) == ([], False, False)

@@ -1,0 +1,58 @@
+"""Tests that the examples in docs/power are valid."""
+
+import re
+
+import pytest
+import yaml
+from doc_snippets import DOCS, code_blocks
+
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.power.drivers import DRIVERS, driver_class
+from homelab_autoscaler.power.request import Action
+
+PAGES = sorted((DOCS / "power").glob("*.md"))
+NOT_RUN = {("proxmox.md", "pveum")}
+"""Programs that exist only on a vendor's machine, so the tests cannot run them."""
+BLOCKS = [
+    pytest.param(list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
+    for page in PAGES
+    for number, text in enumerate(code_blocks(page, "yaml"))
+]
+
+
+@pytest.mark.parametrize("manifests", BLOCKS)
+def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_path, manifests):
+    slots = [one for one in manifests if one["kind"] == "Node"]
+    secrets = {one["metadata"]["name"]: one["stringData"] for one in manifests if one["kind"] == "Secret"}
+    named = set()
+    for slot in slots:
+        created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
+        power = Node.from_json(created).spec.power
+        for way in Action:
+            for step in driver_steps(power, way):
+                if step.driver in DRIVERS:
+                    driver_class(step.driver).model.model_validate(step.settings)
+                named |= {name for _, name in step.secrets()}
+    assert secrets.keys() == named
+
+
+def test_documented_command_is_tested_or_declared_untested():
+    lines = [
+        (page.name, line)
+        for page in PAGES
+        for text in code_blocks(page, "", "sh", "bash", "console")
+        for line in text.splitlines()
+    ]
+    first = {(page, word) for page, line in lines for word in line.split()[:1]}
+    shown = {(page, word) for page, word in first if word not in {"#", "for", "done"}}
+    tests = "".join(path.read_text("utf-8") for path in (DOCS.parent / "test").rglob("test_*.py"))
+    assert shown - set(re.findall(r'commands\("power/(\S+)", "(\S+)"\)', tests)) == NOT_RUN
+    for page, program in NOT_RUN:
+        assert f"`{program}` is not run by our tests" in (DOCS / "power" / page).read_text("utf-8")
+
+
+@pytest.mark.requirement("CHANGE-15")
+def test_every_driver_has_a_docs_page():
+    pages = {page.stem for page in PAGES}
+    assert {re.sub("([A-Z])", r"-\1", name).lower() for name in DRIVERS} <= pages

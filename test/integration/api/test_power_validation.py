@@ -1,0 +1,70 @@
+"""Tests of CRD validation for `spec.power`."""
+
+import pytest
+
+from homelab_api.v2alpha1 import Node
+from kube_sandbox.apimachinery.status import ApiStatusError
+
+KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO6n3BFXYGOkQGZ9dNWnYDbb1U2fvB1xN2Pz0r8MnJ6q"
+SSH = {"host": "10.0.0.31", "secretName": "key", "hostKey": KEY}
+BMC = {"address": "https://10.0.0.21", "secretName": "bmc", "insecureSkipVerify": True}
+PLUG = {"kind": "shelly", "address": "http://10.0.0.41"}
+IPMI = {"address": "10.0.0.22", "secretName": "bmc"}
+MQTT = {"broker": "mqtt://10.0.0.5", "commandTopic": "a/set", "stateTopic": "a"}
+
+
+def power_spec(shutdown, startup=None):
+    return {"startup": startup or {"redfish": BMC}, "shutdown": shutdown}
+
+
+@pytest.mark.parametrize(
+    ("power", "field", "fix"),
+    [
+        ({"redfish": BMC, "ipmi": IPMI}, "spec.power", "name at most one of"),
+        ({"redfish": BMC, **power_spec({"ssh": SSH})}, "spec.power", "leave startup and shutdown out"),
+        ({"redfish": {**BMC, "insecureSkipVerify": None}}, "redfish", "https needs exactly one of"),
+        ({"redfish": {**BMC, "caSecretName": "ca"}}, "redfish", "https needs exactly one of"),
+        ({"redfish": {**BMC, "address": "http://10.0.0.21"}}, "redfish", "plain http has no certificate"),
+        ({"redfish": {**BMC, "address": "https://me:pw@10.0.0.21"}}, "redfish.address", "put user and password into"),
+        ({"redfish": {**BMC, "address": "10.0.0.21"}}, "redfish.address", "write it as https://HOST"),
+        ({"redfish": {**BMC, "hardAfterSeconds": 280}}, "timeoutSeconds", "must be at least 60 more"),
+        ({"ipmi": {**IPMI, "cipher": 0}}, "ipmi.cipher", "only the cipher suites 17 and 3"),
+        (
+            {"ipmi": {**IPMI, "address": "https://10.0.0.22"}},
+            "ipmi.address",
+            "write a name in lower case or an IP address",
+        ),
+        (power_spec({"ssh": SSH}, {"ssh": SSH}), "startup.ssh", "a machine that is off runs no command"),
+        (power_spec({"ssh": SSH}, {"ssh": {**SSH, "otherHost": True}}), "ssh.command", "otherHost needs a command"),
+        (power_spec({"ssh": {**SSH, "hostKey": "0123456789abcdef0123"}}), "ssh.hostKey", "power hostkey HOST"),
+        (power_spec({"plug": PLUG}), "shutdown.plug", "plug alone cuts the machine while it runs"),
+        (power_spec({"sequence": [{"ssh": SSH}, {"plug": PLUG}]}), "sequence[1].plug", "plug needs idleBelowWatts"),
+        (power_spec({"sequence": [{"ssh": SSH}]}), "shutdown.sequence", "at least 2 items"),
+        (
+            power_spec({"plug": {**PLUG, "idleBelowWatts": 8, "cutRunning": True}}),
+            "shutdown.plug",
+            "contradict each other",
+        ),
+        (
+            power_spec({"plug": {**PLUG, "kind": "homeassistant", "cutRunning": True}}),
+            "plug",
+            "needs entity and secretName",
+        ),
+        (power_spec({"mqtt": {**MQTT, "broker": "10.0.0.5"}}), "mqtt.broker", "write it as mqtts://HOST"),
+        (power_spec({"ssh": SSH, "ipmi": IPMI}), "spec.power.shutdown", "name exactly one of"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_invalid_power_config_is_rejected_with_field_and_fix(api, collection_path, power, field, fix):
+    power = without_none(power)
+    slot = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "Node", "metadata": {"name": "rack-1"}}
+    with pytest.raises(ApiStatusError) as refused:
+        api.create(collection_path(Node), {**slot, "spec": {"kubernetesNodeName": "rack-1", "power": power}})
+    assert field in str(refused.value)
+    assert fix in str(refused.value)
+
+
+def without_none(value):
+    if isinstance(value, dict):
+        return {key: without_none(one) for key, one in value.items() if one is not None}
+    return value

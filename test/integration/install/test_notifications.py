@@ -1,0 +1,50 @@
+"""Test of the notifications that an installed manager sends about machines and certificates."""
+
+import json
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from http_helpers import notification_receiver
+
+from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
+
+pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+
+
+def expiring_certificate_flags(folder):
+    now, life = datetime.now(UTC), timedelta(days=3)
+    pair = issue_server_certificate(create_ca("ours", now, life), ["localhost"], now, life)
+    (folder / "tls.crt").write_bytes(pair.certificate)
+    (folder / "tls.key").write_bytes(pair.key)
+    return [
+        f"--grpc-certificate={folder}/tls.crt",
+        f"--grpc-key={folder}/tls.key",
+        f"--grpc-client-authority={folder}/tls.crt",
+        f"--webhook-cert-dir={folder}",
+    ]
+
+
+def test_manager_sends_each_notification_once_without_leaking_url(installed, pool, tmp_path):
+    stuck = installed.machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
+    dead = installed.machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
+    desk = installed.machine(pool, "desk")
+    wanted = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", desk)}
+    wanted |= {("CertificateExpiring", "admission"), ("CertificateExpiring", "the autoscaler's port")}
+    received = []
+
+    def all_received():
+        while not box.empty():
+            notice = json.loads(box.next().body)
+            received.append((notice["reason"], notice["slot"] or notice["message"].split(" of ")[1].split(" is ")[0]))
+        return wanted <= set(received)
+
+    with notification_receiver() as box:
+        (tmp_path / "url").write_text(box.url)
+        flags = [f"--notify-url-file={tmp_path}/url", "--max-attempts=1", "--log-level=debug"]
+        with installed.manager(*flags, *expiring_certificate_flags(tmp_path)):
+            pool.reclaim(desk)
+            pool.claim(dead)
+            pool.until("all notifications arrive", all_received, 200)
+    assert len(received) == len(set(received))
+    assert "notification sent" in installed.log()
+    assert "s3cret" not in installed.log() + installed.kubectl("get", "events", "-A", "-o", "json").stdout

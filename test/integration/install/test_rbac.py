@@ -1,0 +1,221 @@
+"""Runs a manager through all its operations to check that its roles are sufficient and minimal."""
+
+import pytest
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
+
+from homelab_api import names
+from homelab_api.core import ConfigMap, CoreNode, Job, PersistentVolumeClaim, Pod, Secret, VolumeAttachment
+from homelab_api.externalgrpc import externalgrpc_pb2 as pb
+from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
+from homelab_api.fivespot.v1alpha1 import MachinePhase, ScheduledMachine
+from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
+from homelab_autoscaler.claim.names import next_claim_name
+from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.reclaim.agent_config import config_map_name
+from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMergePatch
+from homelab_autoscaler.runtime.recorder.model import CoreEvent
+from kube_sandbox.apiserver import Fault
+
+pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
+NAMESPACES = {
+    PermissionScope.POOLS: POOLS_NAMESPACE,
+    PermissionScope.MANAGER: OPERATOR_NAMESPACE,
+    PermissionScope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
+    PermissionScope.NODE_EVENTS: "default",
+    PermissionScope.AGENTS: names.AGENT_NAMESPACE,
+}
+
+
+def is_missing(client, kind, name, namespace=POOLS_NAMESPACE):
+    try:
+        client.get(kind, name, namespace)
+    except NotFoundError:
+        return True
+    return False
+
+
+def unused_permissions(decisions):
+    """Return the granted permissions that no request used, as `scope: verb resource name`."""
+    found = []
+    for right in MANAGER_PERMISSIONS:
+        for verb in right.verbs:
+            for name in right.names or ("",):
+                used = any(
+                    (asked.verb, asked.group, asked.resource) == (verb, right.group, right.resource)
+                    and name in ("", asked.name)
+                    and (right.scope is PermissionScope.CLUSTER or asked.namespace == NAMESPACES[right.scope])
+                    for asked in decisions
+                )
+                if not used:
+                    found.append(f"{right.scope}: {verb} {right.resource} {name}".strip())
+    return found
+
+
+def foreign_job(installed, name):
+    """Create a suspended, unrelated Job with the name that the manager will use next."""
+    container = {"name": "c", "image": "local", "command": ["true"], "securityContext": RESTRICTED_SECURITY_CONTEXT}
+    pod = {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}], "containers": [container]}
+    body = {"metadata": {"name": name}, "spec": {"suspend": True, "template": {"spec": pod}}}
+    installed.client.create_json(Job, body, POOLS_NAMESPACE)
+
+
+def run_work(installed, node):
+    """Run two pods on the node, one of them protected by a PodDisruptionBudget."""
+    for name in ("free", "kept"):
+        container = {"name": "c", "image": "local", "command": ["sleep", "600"]}
+        body = {
+            "metadata": {"name": name, "namespace": "default", "labels": {"work": name}},
+            "spec": {"nodeName": node, "terminationGracePeriodSeconds": 1, "containers": [container]},
+        }
+        installed.client.create_json(Pod, body, "default")
+    installed.kubectl("create", "poddisruptionbudget", "kept", "--selector=work=kept", "--min-available=1")
+    hold_a_volume(installed, node)
+
+
+def hold_a_volume(installed, node):
+    """Keep a volume attached through a mirror pod, which a drain does not evict."""
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+    container = {"name": "c", "image": "local", "command": ["sleep", "600"]}
+    body = {
+        "metadata": {"name": "static", "namespace": "default", "annotations": {names.ANNOTATION_MIRROR_POD: "here"}},
+        "spec": {"nodeName": node, "containers": [container], "volumes": [volume]},
+    }
+    installed.client.create_json(Pod, body, "default")
+    spec = {"attacher": "csi.example", "nodeName": node, "source": {"persistentVolumeName": "pv-data"}}
+    installed.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-data"}, "spec": spec}, None)
+    bound = {"accessModes": ["ReadWriteOnce"], "volumeName": "pv-data", "resources": {"requests": {"storage": "1Gi"}}}
+    body = {"metadata": {"name": "data", "namespace": "default"}, "spec": bound}
+    installed.client.create_json(PersistentVolumeClaim, body, "default")
+
+
+def deny_pod_creation(installed):
+    """Deny pod creation after the foreign Job's pod, so the manager investigates why its Job has no pod."""
+    where = {"verb": "create", "resource": "/pods", "subresource": "", "namespace": POOLS_NAMESPACE}
+    installed.add_fault(Fault(kind="error", code=403, message="no pods", after=1, **where))
+
+
+def exercise_schedule(installed, pool):
+    """Create a schedule for a slot that does not exist."""
+    spec = {"slotRef": {"name": "nowhere"}, "schedule": {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}}
+    installed.client.create_json(ScheduledMachine, {"metadata": {"name": "always"}, "spec": spec}, POOLS_NAMESPACE)
+
+    def phase():
+        return installed.client.get(ScheduledMachine, "always", POOLS_NAMESPACE).status.phase
+
+    pool.until("the schedule is followed", lambda: phase() is MachinePhase.PENDING)
+
+
+def exercise_reclaim(installed, pool, machine, node):
+    """Reclaim the machine as the agent would, then return it to the cluster."""
+
+    def look_for(*programs):
+        installed.client.patch(Node, machine, POOLS_NAMESPACE, MergePatch({"spec": {"killIfCommands": programs}}))
+        pool.until(f"the agent looks for {programs[-1]}", lambda: programs[-1] in agent_config())
+
+    def agent_config():
+        try:
+            found = installed.client.get(ConfigMap, config_map_name(node), names.AGENT_NAMESPACE)
+        except NotFoundError:
+            return ""
+        return "".join(found.data.values())
+
+    def is_reclaimed():
+        try:
+            return installed.client.get(NodeReclaim, machine, POOLS_NAMESPACE).status.phase is ReclaimPhase.HELD
+        except NotFoundError:
+            return False
+
+    look_for("game")
+    look_for("game", "editor")
+    asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REASON: "game"}
+    installed.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": asked}}))
+    pool.until("the machine is its owner's, and no agent is there", lambda: is_reclaimed() and not agent_config())
+    installed.client.delete(NodeReclaim, machine, POOLS_NAMESPACE)
+    pool.until("the machine is given back", lambda: is_missing(installed.client, NodeReclaim, machine))
+
+
+def reclaim_unmanaged_node(installed, pool):
+    """Request a reclaim twice on a Node without a slot, which can only be reported through events."""
+
+    def event_count():
+        listed = installed.client.list(CoreEvent, "default").items
+        return sum(event.count or 0 for event in listed if event.reason == events.RECLAIM_UNHEARD)
+
+    installed.client.create_json(CoreNode, {"metadata": {"name": "stray"}, "spec": {"unschedulable": True}}, None)
+    for number in (1, 2):
+        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: str(number)}
+        installed.client.patch(CoreNode, "stray", None, MergePatch({"metadata": {"annotations": asked}}))
+        pool.until("its node says that nobody follows it", lambda number=number: event_count() == number)
+    installed.client.delete(CoreNode, "stray")
+
+
+def exercise_suspended_condition(installed, pool, node):
+    """Set a stale Suspended condition on a running node and wait for the manager to clear it."""
+    entry = {"type": "Suspended", "status": "True", "reason": "SwitchedOff"}
+    patch = StrategicMergePatch({"status": {"conditions": [entry]}})
+    installed.client.patch(CoreNode, node, None, patch, subresource="status")
+    pool.until("it is said to be awake", lambda: pool.node(node).condition("Suspended").status == "False")
+
+
+def denial_messages(pool):
+    return [entry.message for claim in pool.claims() for entry in claim.status.conditions if entry.type == "Refused"]
+
+
+def count_name_taken_events(installed):
+    listed = installed.client.list(CoreEvent, POOLS_NAMESPACE).items
+    return max((event.count or 0 for event in listed if event.reason == events.JOB_NAME_TAKEN), default=0)
+
+
+@pytest.mark.requirement("FAULT-134", "CHANGE-14")
+def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
+    inspected.kubectl("apply", "-k", str(ROOT / "config" / "agent"))
+    pool = inspected.pool()
+    # The drain start is stored in whole seconds, so leave enough time for one round of evictions.
+    pool.create_group(drain={"timeout": "5s", "force": True})
+    machine = inspected.machine(pool, announce_shutdown=True, stop_seconds=0.5)
+    foreign = f"{next_claim_name(pool.slot(machine))}-startup"
+    foreign_job(inspected, foreign)
+    with inspected.manager(), inspected.autoscaler() as channel:
+        autoscaler = pb_grpc.CloudProviderStub(channel)
+        deny_pod_creation(inspected)
+        autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
+        pool.until("the foreign Job is complained about again", lambda: count_name_taken_events(inspected) > 1)
+        inspected.client.patch(Job, foreign, POOLS_NAMESPACE, MergePatch({"spec": {"suspend": False}}))
+        pool.until("it says that pods are refused", lambda: any("no pods" in text for text in denial_messages(pool)))
+        inspected.clear_faults()
+        exercise_schedule(inspected, pool)
+        reclaim_unmanaged_node(inspected, pool)
+        pool.until("on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
+
+        node = pool.node(f"node-{machine}")
+        run_work(inspected, node.name)
+        told = pb.ExternalGrpcNode(name=node.name, providerID=node.spec.provider_id)
+        autoscaler.NodeGroupDeleteNodes(pb.NodeGroupDeleteNodesRequest(nodes=[told], id="pool"))
+        pool.until("off", lambda: inspected.commands(machine) == ["on", "off"])
+        inspected.client.delete(VolumeAttachment, "csi-data")
+        pool.until("off, and its node object gone", lambda: pool.node(node.name) is None)
+        assert inspected.commands(machine) == ["on", "off"]
+
+        inspected.kubectl(
+            "create", "rolebinding", "owner", f"--namespace={POOLS_NAMESPACE}", "--user=owner",
+            "--clusterrole=homelab-autoscaler-owner",
+        )  # fmt: skip
+        autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
+        pool.until("on again", lambda: [claim.phase for claim in pool.claims() if claim.active] == ["ready"])
+        exercise_suspended_condition(inspected, pool, node.name)
+        exercise_reclaim(inspected, pool, machine, node.name)
+        reclaim = {"metadata": {"name": machine}, "spec": {"slotRef": {"name": machine}, "source": "Manual"}}
+        inspected.client_for("owner").create_json(NodeReclaim, reclaim, POOLS_NAMESPACE)
+        inspected.client.delete(Node, machine, POOLS_NAMESPACE)
+        pool.until("the reclaim ended with its slot", lambda: is_missing(inspected.client, NodeReclaim, machine))
+    # Reject a streaming list, as older servers do. This is the only way to exercise `list` on Nodes.
+    inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
+    # With a new CA and a new host name, both certificates are reissued and overwrite the old ones.
+    inspected.client.delete(Secret, "homelab-autoscaler-grpc-ca", OPERATOR_NAMESPACE)
+    with inspected.manager("--webhook-host=admission.example"), inspected.autoscaler():
+        pass
+
+    assert sorted({str(asked) for asked in inspected.decisions if not asked.allowed}) == []
+    assert unused_permissions(inspected.decisions) == []

@@ -1,0 +1,103 @@
+"""Test of web UI authentication and authorization on a non-loopback address."""
+
+import contextlib
+import ssl
+
+import pytest
+from aiohttp import web
+from doc_snippets import documented_commands
+from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_thread, text_route
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
+
+from homelab_api.core import Secret
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
+from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
+from homelab_autoscaler.runtime.errors import ForbiddenError
+from homelab_autoscaler.runtime.testing import eventually
+from homelab_autoscaler.web.access import REVIEW_CACHE_SECONDS, UnsafeAddressError
+from homelab_autoscaler.web.server import serve_web_ui
+from homelab_autoscaler.web.streams import EventStreams, event
+from kube_sandbox.net import free_port
+
+COMPONENT = ROOT / "config" / "components" / "page"
+pytestmark = pytest.mark.timeout(300)
+
+
+class SteppedClock(SystemClock):
+    """A clock with real dates, for certificates, and monotonic time that the test controls."""
+
+    passed = 0.0
+
+    def monotonic(self):
+        return self.passed
+
+
+def bearer(installed, account):
+    installed.kubectl("create", "serviceaccount", account, "-n", OPERATOR_NAMESPACE)
+    return {
+        "Authorization": f"Bearer {installed.kubectl('create', 'token', account, '-n', OPERATOR_NAMESPACE).stdout.strip()}"
+    }
+
+
+def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
+    clock, streams, requests = SteppedClock(), EventStreams(), []
+    manager = Manager(ManagerOptions(config=load_config(installed.kubeconfig_of(MANAGER_USER)), clock=clock))
+    manager.client.before_request(lambda request: requests.append(request.kind.resource.kind))
+    routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
+    with pytest.raises(UnsafeAddressError, match="config/components/page"):
+        serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE)
+
+    installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
+    typed = [installed.kubectl(*line.split()[1:]) for line in documented_commands("page.md", "kubectl")]
+    reader = {"Authorization": f"Bearer {typed[-1].stdout.strip()}"}
+    stranger, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
+    servers = []
+
+    def served():
+        # A real API server applies new roles after a short delay.
+        with contextlib.suppress(UnsafeAddressError, ForbiddenError):
+            servers.append(serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE))
+        return bool(servers)
+
+    eventually(served, TIMEOUT_SECONDS, what="the address is taken")
+    port = servers[0].port
+    assert servers[0].expiry()["server"] > clock.now() + EXPIRY_WARNING
+    tls = ssl.create_default_context(
+        cadata=installed.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE).decode_entry("ca.crt").decode()
+    )
+
+    def statuses(path, at=port):
+        return [fetch_response(at, path, who, tls=tls).status for who in (reader, stranger, forged, {})]
+
+    def a_while_later():
+        clock.passed += REVIEW_CACHE_SECONDS
+        return statuses("/")
+
+    with run_in_thread(manager.run):
+        with installed.manager(f"--page-address=:{(whole := free_port())}"):
+            assert statuses("/dashboard", whole) == statuses("/api/v1/pool", whole) == [200, 403, 401, 401]
+        assert typed[-1].stdout.strip() not in installed.log()
+
+        assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]
+        assert statuses("/api/v1/summary") == [200, 200, 401, 401], "every account may get /api/*"
+        requests.clear()
+        clock.passed += REVIEW_CACHE_SECONDS - 1
+        assert statuses("/machines/a") == [200, 403, 401, 401]
+        assert not [kind for kind in requests if kind.endswith("Review")]
+        with pytest.raises(ConnectionError):
+            fetch_response(port, "/", reader)
+
+        with open_response(port, "/live", reader, tls=tls) as live:
+            assert live.readline() == b":\n"
+            installed.kubectl("delete", "clusterrolebinding", "page-reader")
+            eventually(lambda: a_while_later()[0] == 403, TIMEOUT_SECONDS, what="access is revoked")
+            streams.publish(event("row", "news"))
+            assert b"news" not in live.read()
+
+        installed.kubectl("delete", "clusterrolebinding", WEB_UI_SERVICE)
+        eventually(
+            lambda: a_while_later() == [503, 503, 503, 401],
+            TIMEOUT_SECONDS,
+            what="requests fail when tokens cannot be reviewed",
+        )

@@ -1,0 +1,52 @@
+"""Runs the commands from the Wake-on-LAN docs on a copy of the manifests."""
+
+import shutil
+
+import pytest
+import yaml
+from doc_snippets import code_blocks, documented_commands
+from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
+
+from homelab_api import names
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.wake_on_lan import (
+    CONNECTIONS_POLICY,
+    POOL_PODS_POLICY,
+    WAKE_IMAGE_POLICY,
+    WAKE_JOBS_POLICY,
+    WAKE_PODS_POLICY,
+)
+
+POLICIES = {CONNECTIONS_POLICY, POOL_PODS_POLICY, WAKE_IMAGE_POLICY, WAKE_JOBS_POLICY, WAKE_PODS_POLICY}
+
+
+def component_state(world):
+    """Return the bound policies, the Pod Security level and whether the manager has `--wake-on-lan`."""
+    kinds = "validatingadmissionpolicybindings,namespaces,deployments"
+    items = yaml.safe_load(world.kubectl("get", kinds, "-n", OPERATOR_NAMESPACE, "-o", "json").stdout)["items"]
+    found = {body["metadata"]["name"]: body for body in items}
+    level = found[POOLS_NAMESPACE]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]
+    flags = found[MANAGER]["spec"]["template"]["spec"]["containers"][0]["args"]
+    return POLICIES & found.keys(), level, "--wake-on-lan" in flags
+
+
+@pytest.mark.slow
+def test_documented_commands_add_and_remove_component(tmp_path):
+    apply, label = documented_commands("power/wake-on-lan.md", "kubectl")
+    (take_off,) = code_blocks("power/pod-networks.md", "", "sh")
+    assert all(line in take_off for line in documented_commands("power/pod-networks.md", "kubectl"))
+    file = shutil.copytree(ROOT / "config", tmp_path / "config") / "default" / "kustomization.yaml"
+    without = file.read_text()
+    with InstalledCluster(tmp_path) as world:
+        component = "  - ../components/wake-on-lan"
+        file.write_text(without.replace("# components:", "components:").replace(f"# {component}", component))
+        world.shell(apply, tmp_path)
+        assert component_state(world) == (POLICIES, "privileged", True)
+
+        world.kubectl("create", "-f", "-", stdin="apiVersion: v1\nkind: Node\nmetadata: {name: sender}")
+        world.shell(label.replace("NODE", "sender"), tmp_path)
+        assert world.kubectl("get", "nodes", "-l", names.LABEL_LAN, "-o", "name").stdout == "node/sender\n"
+
+        file.write_text(without)
+        world.shell(take_off, tmp_path)
+        assert component_state(world) == ({WAKE_IMAGE_POLICY}, "restricted", False)

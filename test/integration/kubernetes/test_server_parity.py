@@ -1,0 +1,86 @@
+"""Sends mutated objects to the session's API server and a new embedded one, and compares the responses.
+
+With a real kube-apiserver, this checks that the embedded server matches it. Otherwise it checks that objects stored by
+other tests do not affect the responses.
+"""
+
+import json
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from sandbox_helpers.fuzzing import VALID_OBJECTS, corrupted
+from sandbox_helpers.raw_http import RawHttpClient
+
+from homelab_autoscaler.runtime.testing import eventually
+from kube_sandbox.testing.backends import embedded_control_plane
+
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+PATCHES = ["merge-patch", "strategic-merge-patch"]
+# Use fixed examples so that the comparison is repeatable.
+compared = settings(max_examples=80, deadline=None, derandomize=True, database=None)
+
+
+@pytest.fixture(scope="module")
+def ours(api, widgets_defined):
+    """Start an embedded server with the same CRD."""
+    with embedded_control_plane() as plane:
+        definition = api.get(f"{CRDS}/widgets.test.example.dev")
+        frame = {"apiVersion": "apiextensions.k8s.io/v1", "kind": definition["kind"]}
+        metadata = {"name": definition["metadata"]["name"]}
+        plane.api().create(CRDS, {**frame, "metadata": metadata, "spec": definition["spec"]})
+        yield RawHttpClient(plane.kubeconfig)
+
+
+@pytest.fixture(scope="module")
+def send_to_both(wire, ours):
+    def ask(*request):
+        return [summarize(one.send(*request)) for one in (wire, ours)]
+
+    return ask
+
+
+def summarize(answer):
+    """Return the parts of a response that clients act on: code, reason, details and causes."""
+    status, body = answer
+    assert isinstance(body, dict), body
+    if status < 300:
+        return (status,)
+    assert "unexpected error" not in body["message"], body
+    details = body.get("details") or {}
+    causes = sorted({(cause.get("reason", ""), cause.get("field", "")) for cause in details.get("causes") or []})
+    named = [details.get(key) or "" for key in ("group", "kind", "name")]
+    return status, body.get("reason", ""), *named, causes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", VALID_OBJECTS)
+@pytest.mark.matrix
+def test_mutated_object_gets_same_response_from_both_servers(send_to_both, kind):
+    path, good = VALID_OBJECTS[kind]
+
+    @compared
+    @given(corrupted(good), st.sampled_from(["", "Strict"]))
+    def check(body, validation):
+        theirs, ours = send_to_both("POST", f"{path}?dryRun=All&fieldValidation={validation}", json.dumps(body))
+        assert ours == theirs, body
+
+    check()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["ConfigMap", "Node", "Widget"])
+def test_mutated_patch_gets_same_response_from_both_servers(send_to_both, wire, ours, kind):
+    path, good = VALID_OBJECTS[kind]
+    for server in (wire, ours):
+        server.send("POST", path, json.dumps(good))
+        eventually(lambda server=server: server.send("GET", f"{path}/x")[0] == 200)
+    body_without_frame = {key: value for key, value in good.items() if key not in {"apiVersion", "kind"}}
+
+    @compared
+    @given(corrupted(body_without_frame), st.sampled_from(PATCHES[: 1 if kind == "Widget" else 2]))
+    def check(body, form):
+        theirs, ours = send_to_both("PATCH", f"{path}/x?dryRun=All", json.dumps(body), f"application/{form}+json")
+        assert ours == theirs, body
+
+    check()

@@ -1,0 +1,190 @@
+"""Tests of name conflicts and changing kinds. One Cluster API version is enough for these."""
+
+import pytest
+from capi.backend_harness import CapiBackendHarness
+
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
+from homelab_autoscaler.runtime import AlreadyExistsError
+from kube_sandbox.apimachinery import resources
+
+MINUTE = 60
+
+
+@pytest.fixture
+def world():
+    with CapiBackendHarness() as made:
+        yield made
+
+
+def kind_of(world, part):
+    return {"machine": world.capi.kinds.machine, "bootstrap": world.capi.kinds.bootstrap}.get(
+        part, world.capi.kinds.chassis
+    )
+
+
+def body_of(world, part, **metadata):
+    """Build a Machine, bootstrap or infrastructure object named `web`."""
+    spec = {}
+    if part == "machine":
+        kinds = world.capi.kinds
+        spec = {"clusterName": "home", "bootstrap": {}, "infrastructureRef": {"kind": kinds.chassis.kind, "name": "x"}}
+        spec["infrastructureRef"] |= {} if kinds.is_v1beta1 else {"apiGroup": kinds.chassis.group}
+    return {"metadata": {"name": "web", **metadata}, "spec": spec}
+
+
+FOREIGN = {
+    "no annotation": {},
+    "earlier ScheduledMachine": {"annotations": {ANNOTATION_MACHINE_UID: "another uid"}},
+    "other owner": {
+        "labels": {LABEL_SCHEDULED_MACHINE: "web"},
+        "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "n-1", "controller": True}],
+    },
+}
+
+
+@pytest.mark.parametrize("part", ["machine", "bootstrap", "chassis"])
+@pytest.mark.parametrize("whose", FOREIGN)
+def test_foreign_object_is_never_modified(world, part, whose):
+    kind = kind_of(world, part)
+    metadata = dict(FOREIGN[whose])
+    if "ownerReferences" in metadata:
+        node = world.create(resources.NODES, {"metadata": {"name": "n"}})
+        metadata["ownerReferences"] = [{**metadata["ownerReferences"][0], "uid": node["metadata"]["uid"]}]
+    world.create(kind, body_of(world, part, **metadata))
+    world.define()
+    world.run(MINUTE)
+    reason, message = world.reported()
+    assert reason == "ForeignObject"
+    assert f'{kind.kind} "web"' in message
+    assert world.sm.outcome.error
+    world.set_window(is_open=False)
+    world.run(MINUTE)
+    world.delete()
+    world.run(MINUTE)
+    assert world.read() is None
+    assert world.capi_objects == [part]
+    assert {what for _, what in world.writes()} == {"scheduledmachines/web"}
+
+
+def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
+    kind = world.capi.kinds.bootstrap
+    world.create(kind, body_of(world, "bootstrap"))
+    world.define()
+    world.run(20 * MINUTE)
+    world.delete_object(kind)
+    assert world.until("made", lambda: "machine" in world.capi_objects) <= 5 * MINUTE
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+
+    world.create(kind, body_of(world, "bootstrap"))
+    world.set_window(is_open=True)
+    world.run(20 * MINUTE)
+    world.delete_object(kind)
+    world.edit(nodeDrainTimeout="1m")
+    assert world.until("made", lambda: "machine" in world.capi_objects) <= 1
+
+
+@pytest.mark.requirement("SCHEDULE-45")
+def test_creation_waits_for_terminating_object(world):
+    kind = world.capi.kinds.chassis
+    world.create(kind, body_of(world, "chassis", finalizers=["example.com/slow"]))
+    world.delete_object(kind)
+    world.define()
+    world.run(MINUTE)
+    assert world.reported() == (
+        "NoMachine",
+        'SimulatedChassis "web" is being deleted: the machine is made when it is gone',
+    )
+    assert not world.sm.outcome.error
+    assert (world.read().status.conditions[0].status, (world.sm.due - world.time.now()).seconds) == ("False", 5)
+    world.patch(kind, "web", {"metadata": {"finalizers": None}})
+    world.ready()
+
+
+@pytest.mark.requirement("SCHEDULE-46")
+def test_changing_kinds_of_running_machine_leaks_no_objects(world):
+    world.define()
+    world.ready()
+    version = world.capi.kinds.version
+    later = {"apiVersion": f"bootstrap.cluster.x-k8s.io/{version}", "kind": "KubeadmConfig", "spec": {}}
+    infrastructure = {"apiVersion": f"infrastructure.cluster.x-k8s.io/{version}", "kind": "Metal3Machine", "spec": {}}
+    world.edit(bootstrapSpec=later, infrastructureSpec=infrastructure)
+    world.run(MINUTE)
+    assert world.reported()[0] == "MachineReady"
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    world.set_window(is_open=True)
+    world.run(MINUTE)
+    assert world.reported()[0] == "KindNotServed"
+    assert f"KubeadmConfig is not served in bootstrap.cluster.x-k8s.io/{version}: install its" in world.reported()[1]
+
+
+@pytest.mark.requirement("SCHEDULE-46")
+def test_objects_without_machine_are_deleted_after_kind_change(world):
+    """The spec's bootstrap kind changes while Machine creation is denied. Then the window closes."""
+
+    def edit():
+        other = {"apiVersion": f"bootstrap.cluster.x-k8s.io/{world.capi.kinds.version}", "kind": "Other", "spec": {}}
+        world.edit(bootstrapSpec=other)
+
+    world.define()
+    refused = world.deny("machines", edit)
+    world.run(MINUTE)
+    assert world.reported()[0] == "MachineCreationFailed"
+    assert world.capi_objects == ["bootstrap", "chassis"]
+    refused.clear()
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+
+
+def test_denied_machine_creation_is_retried_without_extra_writes(world):
+    world.define()
+    refused = world.deny("machines")
+    world.run(MINUTE)
+    before = len(world.log())
+    world.run(20 * MINUTE)
+    assert len(world.log()) == before
+    refused.clear()
+    world.until("made", lambda: "machine" in world.capi_objects, within=5 * MINUTE)
+    assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"]
+
+
+def test_unserved_version_error_lists_served_versions(world):
+    version = world.capi.kinds.version
+    wanted = {"apiVersion": "infrastructure.cluster.x-k8s.io/v1alpha4", "kind": "SimulatedChassis", "spec": {}}
+    world.define(infrastructureSpec=wanted)
+    world.run(1)
+    assert world.reported()[0] == "KindNotServed"
+    assert world.reported()[1].endswith(f"v1alpha4: it is served in {version}")
+
+
+def test_kind_outside_cluster_api_groups_is_never_created(world):
+    world.define(bootstrapSpec={"apiVersion": "batch/v1", "kind": "Job", "spec": {}})
+    world.run(MINUTE)
+    assert world.reported()[0] == "InvalidSpec"
+    assert {what for _, what in world.writes()} == {"scheduledmachines/web"}
+
+
+def test_missing_cluster_api_is_reported_until_installed(world):
+    crd = f"machines.{world.capi.kinds.machine.group}"
+    definition = world.raw(resources.CRDS, crd)
+    world.delete_object(resources.CRDS, crd)
+    world.run(1)
+    world.define()
+    world.run(MINUTE)
+    assert world.reported()[0] == "BackendNotInstalled"
+    assert world.capi_objects == []
+    fresh = {"metadata": {"name": crd}, "spec": definition["spec"]}
+    world.create(resources.CRDS, fresh)
+    world.until("made", lambda: "machine" in world.capi_objects, within=6 * MINUTE)
+
+
+def test_object_created_by_another_user_at_the_same_moment_is_reported_as_foreign(world):
+    def create_first():
+        world.create(world.capi.kinds.chassis, body_of(world, "chassis"))
+        raise AlreadyExistsError("exists", status=409)
+
+    world.deny("simulatedchassis", create_first)
+    world.define()
+    world.run(0)
+    assert (world.reported()[0], world.sm.errors, world.created()) == ("ForeignObject", [], ["simulatedbootstraps"])

@@ -1,0 +1,462 @@
+"""Tests of a Cluster API Machine across schedule windows, with provider faults, PDBs and manual changes."""
+
+import pytest
+from capi.backend_harness import NAMESPACE, capi_cluster_body
+from virtual.cluster import run_sync
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
+from homelab_autoscaler.runtime import MergePatch, TransportError
+from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN
+from kube_sandbox.apimachinery import resources
+
+LONG_GONE = 600
+FAST = {"bootSeconds": 1, "stopSeconds": 1}
+one_version = pytest.mark.parametrize("world", ["v1beta2"], indirect=True)
+
+
+def skip_annotations(machine):
+    return {SKIP_DRAIN, SKIP_DETACH} & set(machine["metadata"].get("annotations") or {})
+
+
+def next_poll(world):
+    """Reconcile now and return the seconds until the next reconcile."""
+    world.sm.wake()
+    world.run(0)
+    return (world.sm.due - world.time.now()).total_seconds()
+
+
+def statuses(world):
+    return {entry.type: entry.status for entry in world.read().status.conditions}
+
+
+def deletion_timeouts(world):
+    """Return the Machine's drain, volume detach and node deletion timeouts."""
+    spec = world.machine["spec"]
+    fields = ("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout")
+    if world.capi.kinds.is_v1beta1:
+        return [spec.get(name) for name in fields]
+    return [spec["deletion"].get(f"{name}Seconds") for name in fields]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-38")
+def test_window_creates_machine_and_closing_removes_all_objects(world):
+    world.define()
+    world.ready()
+    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
+    assert world.read().status.node_ref.uid == world.node().uid
+    assert world.read().status.provider_id == world.node().spec.provider_id
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    world.run(10)
+    status = world.read().status
+    assert (status.machine_ref, status.bootstrap_ref, status.infrastructure_ref, status.node_ref) == (None,) * 4
+    assert world.node() is None
+    world.set_window(is_open=True)
+    world.ready()
+    assert not world.sm.errors
+
+
+def remove_timeouts(world):
+    """Remove the timeouts, as on Machines from finos/5-spot. Cluster API then drains indefinitely."""
+    none = dict.fromkeys(("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout"))
+    return world.patch(
+        world.capi.kinds.machine, "web", {"spec": none if world.capi.kinds.is_v1beta1 else {"deletion": None}}
+    )
+
+
+@pytest.mark.requirement("SCHEDULE-44")
+def test_references_are_recorded_before_objects_are_created(world):
+    world.define()
+    world.ready()
+    writes = world.log()
+    recorded = next(n for n, write in enumerate(writes) if (write.after.get("status") or {}).get("machineRef"))
+    made = [n for n, write in enumerate(writes) if write.verb == "create"]
+    assert recorded < min(made)
+    assert [writes[n].resource for n in made] == ["simulatedbootstraps", "simulatedchassis", "machines"]
+
+
+def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
+    template = {"labels": {"rack": "3"}, "annotations": {"note": "mine"}}
+    made = world.define(machineTemplate=template, nodeDrainTimeout="0s")
+    world.ready()
+    machine = world.machine
+    assert "ownerReferences" not in machine["metadata"]
+    assert machine["metadata"]["annotations"] == {"note": "mine", ANNOTATION_MACHINE_UID: made.uid}
+    assert machine["metadata"]["labels"] == {
+        "rack": "3",
+        "5spot.finos.org/scheduled-machine": "web",
+        "cluster.x-k8s.io/cluster-name": "home",
+        "app.kubernetes.io/managed-by": "homelab-autoscaler",
+    }
+    assert deletion_timeouts(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.is_v1beta1 else [1, 300, 10])
+
+
+@pytest.mark.requirement("SCHEDULE-48")
+def test_node_is_cordoned_and_drained_before_machine_deletion(world):
+    world.define()
+    world.ready()
+    world.pod("a")
+    world.run(5)
+    world.set_window(is_open=False)
+    world.run(0.5)
+    node = world.node()
+    assert node.spec.unschedulable
+    assert "is drained: its pods leave; at " in world.reported()[1]
+    assert node.metadata.annotations[names.ANNOTATION_CORDONED_BY] == "drain"
+    assert world.machine["metadata"].get("deletionTimestamp") is None
+    world.until("gone", lambda: not world.capi_objects, within=60)
+    assert world.raw(resources.PODS, "a") is None
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-48")
+def test_pdb_delays_machine_deletion_only_until_drain_timeout(world):
+    world.define()
+    world.ready()
+    world.pod("kept", app="db")
+    world.run(5)
+    world.create_pdb("db", app="db")
+    world.set_window(is_open=False)
+    world.run(110)
+    assert "a disruption budget does not allow its eviction yet" in world.reported()[1]
+    assert world.machine["metadata"].get("deletionTimestamp") is None
+    took = world.until("gone", lambda: not world.capi_objects)
+    assert took < 60
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-47")
+def test_infrastructure_is_deleted_only_after_its_machine(world):
+    """Cluster API deletes the objects that a Machine owns. The operator deletes only leftovers."""
+    world.define()
+    world.ready()
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    assert [what for verb, what in world.writes() if verb == "delete"] == ["machines/web"]
+
+    world.set_window(is_open=True)
+    world.ready()
+    kinds = world.capi.kinds
+    for kind in (kinds.bootstrap, kinds.chassis):
+        world.patch(kind, "web", {"metadata": {"ownerReferences": None}})
+    world.patch(kinds.machine, "web", {"metadata": {"finalizers": None}})
+    world.delete_object(kinds.machine)
+    world.run(1)
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    deleted = [what for verb, what in world.writes() if verb == "delete"]
+    assert deleted == ["machines/web", "simulatedbootstraps/web", "simulatedchassis/web"]
+
+
+@pytest.mark.requirement("SCHEDULE-48")
+def test_kill_switch_skips_drain(world):
+    world.define()
+    world.ready()
+    world.pod("kept", app="db")
+    world.run(5)
+    world.create_pdb("db", app="db")
+    world.edit(killSwitch=True)
+    world.run(0)
+    assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+    assert world.machine["metadata"]["deletionTimestamp"]
+    assert world.node().spec.unschedulable
+    assert world.until("gone", lambda: not world.capi_objects) < 60
+
+
+@pytest.mark.slow
+def test_manually_deleted_machine_is_drained_with_timeout_and_recreated(world):
+    world.define()
+    world.ready()
+    world.pod("kept", app="db")
+    world.run(5)
+    world.create_pdb("db", app="db")
+    before = remove_timeouts(world)["metadata"]["uid"]
+    world.delete_object(world.capi.kinds.machine)
+    world.until("made again", lambda: (world.machine or {"metadata": {"uid": before}})["metadata"]["uid"] != before)
+    world.ready()
+    assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-45")
+def test_leftover_infrastructure_is_not_reused(world):
+    """The Machine is force-deleted in an open window, and its infrastructure is slow to stop."""
+    world.define({"stopSeconds": 200})
+    world.ready()
+    before = world.chassis["metadata"]["uid"]
+    kind = world.capi.kinds.machine
+    world.patch(kind, "web", {"metadata": {"finalizers": None}})
+    world.delete_object(kind)
+    world.until("made again", lambda: world.machine is not None and world.sm.outcome.done)
+    assert world.chassis["metadata"]["uid"] != before
+    assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fault", "told"),
+    [("Fails", ": the chassis does not answer)"), ("Hangs", " (Provisioning)"), ("NoNode", " (Provisioned)")],
+)
+def test_machine_without_node_reports_reason_and_is_deleted_promptly(world, fault, told):
+    world.define({"fault": fault}, gracefulShutdownTimeout="5m")
+    world.run(120)
+    reason, message = world.reported()
+    assert reason == "MachineNotReady"
+    assert message.startswith('Machine "web" has no node yet (')
+    assert message.endswith(told)
+    world.set_window(is_open=False)
+    assert world.until("gone", lambda: not world.capi_objects) < 60
+
+
+@pytest.mark.requirement("SCHEDULE-54")
+def test_missing_cluster_is_reported_until_it_is_created(world):
+    """Cluster API would never update or delete a Machine whose Cluster is missing."""
+    world.define(clusterName="hom")
+    world.run(60)
+    reason, message = world.reported()
+    assert reason == "MachineCreationFailed"
+    assert 'there is no Cluster "hom"' in message
+    assert world.capi_objects == []
+    kinds = world.capi.kinds
+    world.create(kinds.cluster, {**capi_cluster_body(kinds), "metadata": {"name": "hom"}})
+    world.ready()
+
+
+def test_stuck_deletion_is_reported_and_can_be_abandoned(world):
+    made = world.define({"fault": "NeverStops"})
+    world.ready()
+    world.delete()
+    world.run(500)
+    assert world.reported()[0] == "MachineNotReady"
+    world.run(LONG_GONE)
+    reason, message = world.reported()
+    assert reason == "DeletionStuck"
+    assert f"{ANNOTATION_ABANDON}: {made.uid}" in message
+    world.annotate(**{ANNOTATION_ABANDON: "another uid"})
+    world.run(60)
+    assert world.read() is not None
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.run(1)
+    assert world.read() is None
+    assert "chassis" in world.capi_objects
+
+
+def test_machine_is_deleted_even_when_patch_is_denied(world):
+    world.define()
+    world.ready()
+    world.deny("machines", methods=("PATCH",))
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+
+
+def test_denied_deletion_is_reported_and_can_be_abandoned(world):
+    made = world.define()
+    world.ready()
+    world.deny("machines", methods=("DELETE",))
+    world.delete()
+    world.run(60)
+    reason, message = world.reported()
+    assert reason == "DeletionStuck"
+    assert message.startswith("the machine's removal is refused: no")
+    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "False"})
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.run(1)
+    assert world.read() is None
+
+
+def test_deleting_scheduled_machine_deletes_machine(world):
+    world.define()
+    world.ready()
+    world.delete()
+    world.until("gone", lambda: world.read() is None)
+    assert world.capi_objects == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-53")
+def test_foreground_deletion_still_waits_for_drain(world):
+    """Argo CD uses foreground deletion, which immediately deletes all dependents."""
+    world.define()
+    world.ready()
+    world.pod("kept", app="db")
+    world.run(5)
+    world.create_pdb("db", app="db")
+    path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{NAMESPACE}/scheduledmachines/web"
+    run_sync(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
+    world.sm.wake()
+    world.run(60)
+    assert [part["metadata"].get("deletionTimestamp") for part in (world.machine, world.bootstrap, world.chassis)] == [
+        None
+    ] * 3
+    world.until("gone", lambda: world.read() is None)
+    assert world.capi_objects == []
+
+
+@pytest.mark.requirement("SCHEDULE-55")
+def test_workload_cluster_node_is_drained_by_cluster_api(world):
+    """The management cluster has an unrelated Node with the same name, which must not be modified."""
+    world.define({"fault": "NoNode"}, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+    world.until("it has a provider id", lambda: world.machine and world.machine["spec"].get("providerID"))
+    world.create(resources.NODES, {"metadata": {"name": "far"}, "spec": {"providerID": "other://far"}})
+    kind = world.capi.kinds.machine
+    far = {"name": "far", **({"uid": "uid-of-far"} if world.capi.kinds.is_v1beta1 else {})}
+    world.status(kind, "web", {"nodeRef": far})
+    world.run(60)
+    assert world.reported()[0] == "WorkloadCluster"
+    assert world.reported("NodeTainted")[0] == "NoNodeYet"
+    assert next_poll(world) == 60
+    remove_timeouts(world)
+    world.set_window(is_open=False)
+    world.run(0)
+    assert world.machine["metadata"]["deletionTimestamp"]
+    assert skip_annotations(world.machine) == set()
+    assert deletion_timeouts(world)[0] in {"2m0s", 120}
+    world.until("gone", lambda: not world.capi_objects)
+    assert world.writes("nodes") == []
+
+
+@one_version
+def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
+    world.define(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
+    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "Unknown"})
+    world.ready()
+    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "True", "NodeTainted": "True"})
+    world.status(resources.NODES, "web", {"conditions": [{"type": "Ready", "status": "False"}]})
+    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "False"})
+    assert world.reported("NodeTainted")[0] == "NodeNotReady"
+    world.set_window(is_open=False)
+    assert next_poll(world) == 5
+
+
+@one_version
+def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_at_its_timeout(world):
+    world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
+    world.ready()
+    for name in "abcd":
+        world.pod(name, app="db")
+    world.run(5)
+    world.create_pdb("db", app="db")
+    world.set_window(is_open=False)
+    assert next_poll(world) == 10
+    assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
+    pods = "; ".join(f"lab/{name}: a disruption budget does not allow its eviction yet" for name in "abc")
+    assert f"is drained: {pods} and 1 more; at " in world.reported()[1]
+    run_sync(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
+    assert (next_poll(world), statuses(world)) == (1, {"MachineReady": "False"})
+    assert f"is drained: {pods}; at " in world.reported()[1]
+    assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 5
+    assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+
+
+@one_version
+@pytest.mark.parametrize(
+    ("plural", "method", "message", "late"),
+    [("nodes", "PATCH", "it cannot be cordoned: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
+)
+def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, late):
+    world.define(FAST, nodeDrainTimeout="20s")
+    world.ready()
+    world.pod("a")
+    world.deny(plural, methods=(method,))
+    world.delete()
+    assert next_poll(world) == 15
+    assert message in world.reported()[1]
+    world.run(15)
+    assert next_poll(world) == 5
+    world.sm.due = None
+    world.run(5 + late)
+    next_poll(world)
+    assert world.machine["metadata"]["deletionTimestamp"]
+
+
+@one_version
+@pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
+def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, method):
+    def fail():
+        raise TransportError("no reply")
+
+    world.define({"bootSeconds": 1})
+    if method != "POST":
+        world.ready()
+        world.set_window(is_open=False)
+    outage = world.deny("machines", fail, (method,))
+    world.run(0)
+    assert [error.message for error in world.sm.errors] == ["no reply"]
+    outage.clear()
+    world.run(1)
+    assert skip_annotations(world.machine) == (set() if method == "POST" else {SKIP_DRAIN, SKIP_DETACH})
+
+
+@one_version
+@pytest.mark.parametrize(("plural", "method"), [("machines", "GET"), ("nodes", "PATCH")])
+def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
+    made = world.define(FAST)
+    world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
+    world.ready()
+    world.set_window(is_open=False)
+    world.until("gone", lambda: not world.capi_objects)
+    world.deny(plural, methods=(method,))
+    world.delete()
+    assert next_poll(world) == (5 if plural == "nodes" else 1)
+    assert world.node().spec.unschedulable
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.run(0)
+    assert world.read() is None
+
+
+@one_version
+def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
+    made = world.define(FAST)
+    world.ready()
+    world.annotate(**{ANNOTATION_ABANDON: made.uid})
+    world.delete()
+    world.until("gone", lambda: world.read() is None)
+    assert world.capi_objects == []
+
+
+@one_version
+@pytest.mark.parametrize("evidence", ["status", "deletion"])
+def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, evidence):
+    world.define(FAST)
+    world.ready()
+    kinds = world.capi.kinds
+    for kind in (kinds.bootstrap, kinds.chassis, kinds.machine):
+        world.patch(kind, "web", {"metadata": {"ownerReferences": None, "finalizers": None}})
+    world.delete_object(kinds.machine)
+    if evidence == "deletion":
+        clear_status(world, "machineRef")
+        world.patch(kinds.chassis, "web", {"metadata": {"finalizers": ["example.com/slow"]}})
+        world.delete_object(kinds.chassis)
+    assert (next_poll(world), world.machine, world.bootstrap) == (5, None, None)
+    world.delete()
+    world.run(0)
+    assert (world.read().deleting, world.capi_objects) == (True, ["chassis"])
+
+
+def clear_status(world, *fields):
+    patch = MergePatch({"status": dict.fromkeys(fields)})
+    world.client.patch(ScheduledMachine, "web", NAMESPACE, patch, subresource="status")
+
+
+@one_version
+def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name_them(world):
+    world.define(FAST)
+    world.run(0)
+    world.edit(bootstrapSpec={"kind": "Other"}, infrastructureSpec={"kind": "Other"})
+    clear_status(world, "bootstrapRef", "infrastructureRef")
+    world.run(0)
+    status = world.read().status
+    assert (status.bootstrap_ref.kind, status.infrastructure_ref.kind) == ("SimulatedBootstrap", "SimulatedChassis")
+
+
+@one_version
+@pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NODE: "m"}, True)])
+def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
+    world.define(FAST)
+    world.ready()
+    metadata = {"labels": labels, "annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}
+    world.patch(resources.NODES, "web", {"metadata": metadata, "spec": {"unschedulable": True}})
+    next_poll(world)
+    assert world.node().spec.unschedulable == cordoned

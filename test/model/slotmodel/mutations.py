@@ -1,0 +1,381 @@
+"""Mutations that each disable one safety check of the operator. The search must detect all of them.
+
+If a mutation gives no counterexample, either the search does not cover that check or the check is unnecessary. Each key
+of `MUTATIONS` names the check that is disabled.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.claim.availability import ObstacleKind
+from homelab_autoscaler.claim.status import ClaimStatusWriter
+from homelab_autoscaler.controllers import claim as claim_controller
+from homelab_autoscaler.controllers.claim import ClaimReconciler
+from homelab_autoscaler.controllers.slot.controller import SlotReconciler
+from homelab_autoscaler.controllers.slot.pending_shutdown import PendingShutdownTracker
+from homelab_autoscaler.lifecycle import annotation_repair, monitor, snapshot
+from homelab_autoscaler.lifecycle.jobs import client as jobs
+from homelab_autoscaler.lifecycle.jobs import unsuspend
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.jobs.tampering import TamperedJobCleaner
+from homelab_autoscaler.lifecycle.lock import SlotLocks
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
+from homelab_autoscaler.lifecycle.shutdown.launch import Shutdown
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.lifecycle.startup import launch
+from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
+from homelab_autoscaler.lifecycle.startup.launch import Startup
+from homelab_autoscaler.phase import matching_rule
+from homelab_autoscaler.schedule import grace, table
+from homelab_autoscaler.schedule import snapshot as situation
+from homelab_autoscaler.schedule.backend import slot as slot_backend
+from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.slot import SlotBackend
+from homelab_autoscaler.slot import job_identity
+from slotmodel import state
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+OFF = "a claim for a machine that is off"
+READY = "a ready machine"
+UNWANTED = "an unwanted machine"
+KUBELET_NOT_READY = "a machine whose kubelet is not ready"
+TWO_CLAIMS = "two claims of one second"
+FALSE_SHUTDOWN = "a shutdown that lied"
+NEVER_JOINS = "a machine that never joins"
+WINDOW_OPENS = "a window that opens"
+SCHEDULED = "a machine on schedule"
+ON_DEMAND = "a window that lets others ask"
+NEW_SCHEDULE = "a machine that gets a schedule"
+TWO_SCHEDULES = "two schedules of one slot"
+WINDOW_CLOSED = "a window that closed on a new claim"
+FAILING = "a schedule of a machine that never joins"
+
+
+@dataclass(frozen=True)
+class Mutation:
+    """A disabled safety check and the search that must detect it.
+
+    Attributes:
+        remove: Function that takes pytest's monkeypatch and disables the check.
+        start: Name of the initial state.
+        intents, faults, hands: Search budgets for user actions, failures and manual changes.
+        breaks: Substring of the expected invariant violation.
+    """
+
+    remove: Callable
+    start: str
+    intents: int
+    faults: int
+    breaks: str
+    hands: int = 0
+
+
+def _override(owner, name, value):
+    return lambda patch: patch.setattr(owner, name, value)
+
+
+def _override_input(**fields):
+    """Return a mutation that overrides fields of the decision table's input."""
+
+    def remove(patch):
+        original = SlotSnapshot.decision_input
+        patch.setattr(
+            SlotSnapshot,
+            "decision_input",
+            lambda this, *, releasing="": replace(original(this, releasing=releasing), **fields),
+        )
+
+    return remove
+
+
+def _ignore_claim_uid_in_uncached_check(patch):
+    original = unsuspend.rejection_reason
+    patch.setattr(
+        unsuspend,
+        "rejection_reason",
+        lambda seen, operation, claim_uid, job_uid: original(
+            seen, operation, seen.owning_claim.uid if seen and seen.owning_claim else "", job_uid
+        ),
+    )
+
+
+def _create_jobs_unsuspended(patch):
+    for module in (launch, shutdown):
+        original = module.build_job
+
+        def running(*args, original=original):
+            body = original(*args)
+            body["spec"]["suspend"] = False
+            return body
+
+        patch.setattr(module, "build_job", running)
+
+
+def _ignore_reclaim_in_uncached_check(patch):
+    original = UncachedSnapshotReader.read
+
+    def read(this, namespace, name):
+        seen = original(this, namespace, name)
+        return replace(seen, reclaim=None) if seen else None
+
+    patch.setattr(UncachedSnapshotReader, "read", read)
+
+
+def _disable_optimistic_locking(patch):
+    """Write claim status without optimistic locking."""
+    original = ClaimStatusWriter._write
+
+    def write(this, claim, fields, changes, **how):
+        client, this._client = this._client, _UnconditionalClient(this._client)
+        try:
+            return original(this, claim, fields, changes, **how)
+        finally:
+            this._client = client
+
+    patch.setattr(ClaimStatusWriter, "_write", write)
+
+
+class _UnconditionalClient:
+    def __init__(self, client):
+        self._client = client
+
+    def patch_status(self, current, status, *, resource_version=None):
+        return self._client.patch_status(current, status)
+
+
+def _ignore_competing_claims(patch):
+    patch.setattr(snapshot, "has_duplicate_claims", lambda claims: False)
+    patch.setattr(monitor, "has_duplicate_claims", lambda claims: False)
+    patch.setattr(SlotSnapshot, "extra_claims", [])
+
+
+def _allow_concurrent_operations(patch):
+    _override_input(other_job_unfinished=False)(patch)
+    patch.setattr(StartupCanceller, "step", lambda this, seen: False)
+
+
+def _use_per_leader_job_names(patch):
+    """Put the leader's generation into Job names, so that the next leader cannot find the Job.
+
+    Renumbering of generations is disabled too, because it would hide the difference.
+    """
+    patch.setattr(state, "_leaders_in_order", lambda present: present)
+    original = Startup.begin
+
+    def begin(this, seen, claim, adopting=None):
+        generation = this._locks.owner.rpartition("/")[2]
+        with_process = f"{claim.name}-startup-{generation}"
+        patch.setattr(launch, "startup_job_name", lambda name, uid: with_process)
+        return original(this, seen, claim, adopting)
+
+    patch.setattr(Startup, "begin", begin)
+
+
+def _identify_jobs_by_labels(patch):
+    patch.setattr(job_identity, "_environment", lambda job: {})
+
+
+def _skip_template_precondition(patch):
+    """Unsuspend Jobs without the precondition on the pod template's annotations."""
+    original = jobs.JsonPatch
+    template = "/spec/template/metadata/annotations"
+    patch.setattr(
+        jobs, "JsonPatch", lambda body: original([e for e in body if (e["op"], e["path"]) != ("test", template)])
+    )
+
+
+def _remove_schedule_rule(number):
+    """Return a mutation that removes one rule from the schedule decision table."""
+    return lambda patch: patch.setattr(
+        table, "SCHEDULE_RULES", tuple(entry for entry in table.SCHEDULE_RULES if entry.number != number)
+    )
+
+
+def _override_schedule_input(**fields):
+    """Return a mutation that overrides inputs of the schedule decision table."""
+    return lambda patch: patch.setattr(
+        situation, "ScheduleInput", lambda **told: table.ScheduleInput(**{**told, **fields})
+    )
+
+
+def _ignore_obstacle(cause):
+    """Return a mutation that lets a schedule claim its machine despite the obstacle `cause`."""
+
+    def remove(patch):
+        original = slot_backend.find_obstacles
+        others = lambda *args: (entry for entry in original(*args) if entry.kind is not cause)  # noqa: E731
+        patch.setattr(slot_backend, "find_obstacles", others)
+
+    return remove
+
+
+def _ignore_reclaim_in_schedule(patch):
+    """Ignore a reclaim in both places that check it: the decision table and the backend."""
+    _override_schedule_input(held=False)(patch)
+    _ignore_obstacle(ObstacleKind.RECLAIMED)(patch)
+
+
+def _end_foreign_claims(patch):
+    """Make a deleted schedule end all claims, including those it did not create."""
+    original = slot_backend._should_delete
+    patch.setattr(
+        slot_backend, "_should_delete", lambda claim, machine, why: claim.wants_machine or original(claim, machine, why)
+    )
+
+
+MUTATIONS = {
+    "uncached check": Mutation(_override(unsuspend, "still_asked", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"),
+    "claim UID in the uncached check": Mutation(
+        _ignore_claim_uid_in_uncached_check, OFF, 1, 1, "does not want the machine"
+    ),
+    "reclaim in the uncached check": Mutation(_ignore_reclaim_in_uncached_check, OFF, 1, 1, "owner's hands"),
+    "decision rule for reclaimed machines": Mutation(_override_input(held=False), UNWANTED, 1, 1, "owner's hands"),
+    "recheck after unsuspending": Mutation(
+        _override(unsuspend, "_gone_since", lambda *_: ""), UNWANTED, 1, 1, "and stays"
+    ),
+    "Jobs are made suspended": Mutation(_create_jobs_unsuspended, OFF, 1, 1, "two claims are live"),
+    "Jobs have deterministic names": Mutation(_use_per_leader_job_names, OFF, 0, 1, ""),
+    "leftover suspended Jobs are resolved": Mutation(
+        _override(SlotReconciler, "_settle_suspended", lambda *_: False), UNWANTED, 0, 1, "stays for ever"
+    ),
+    "one operation at a time": Mutation(_allow_concurrent_operations, OFF, 1, 1, "while Job a-startup runs"),
+    "cancelled startups are ended": Mutation(
+        _override(StartupCanceller, "step", lambda *_: False), OFF, 1, 1, "stays for ever"
+    ),
+    "orphaned pods are stopped": Mutation(
+        _override(JobClient, "stop_strays", lambda *_: False), OFF, 1, 1, "while pod"
+    ),
+    "a later leader's lock is respected": Mutation(
+        _override(SlotLocks, "ours_to_take", lambda *_: True), UNWANTED, 0, 2, "binds"
+    ),
+    "locks without an operation are cleared": Mutation(
+        _override(SlotLocks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
+    ),
+    "the finalizer comes before the Job": Mutation(
+        _override(Startup, "_finalize", lambda this, claim: claim), OFF, 1, 0, "does not remember"
+    ),
+    "claims are written at the version that was read": Mutation(_disable_optimistic_locking, OFF, 1, 1, "moves from"),
+    "pending shutdown": Mutation(
+        _override(snapshot, "in_debt", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"
+    ),
+    "missing heartbeat must be observed": Mutation(
+        _override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
+        KUBELET_NOT_READY,
+        1,
+        0,
+        "a machine that is on",
+    ),
+    "off has to be confirmed": Mutation(
+        _override(claim_controller, "may_release", lambda value: matching_rule(value).number in (10, 12)),
+        FALSE_SHUTDOWN,
+        0,
+        1,
+        "that is on",
+    ),
+    "unknown heartbeat does not count as missing": Mutation(
+        _override(SlotSnapshot, "silent", True), FALSE_SHUTDOWN, 0, 1, "a machine that is on"
+    ),
+    "a running kubelet means the machine is on": Mutation(
+        _override_input(kubelet_alive=False), UNWANTED, 0, 1, "nothing says so"
+    ),
+    "no transition while two claims are active": Mutation(
+        _ignore_competing_claims, TWO_CLAIMS, 0, 1, "two claims are live"
+    ),
+    "the settle window": Mutation(
+        _override(SlotSnapshot, "settle_until", lambda _: None), READY, 1, 0, "just switched"
+    ),
+    "a shutdown in flight": Mutation(_override_input(shutdown_in_flight=False), READY, 1, 0, "just switched"),
+    "a shutdown's Job is counted before unsuspending": Mutation(
+        _override(ClaimStatusWriter, "count_shutdown", lambda this, owner, *_: owner),
+        READY,
+        1,
+        0,
+        "without being counted",
+    ),
+    "shutdown attempts have a bound": Mutation(
+        _override(shutdown, "next_attempt", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
+    ),
+    "boots have a deadline": Mutation(
+        _override(claim_controller, "overdue", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
+    ),
+    "a ready claim's machine is watched": Mutation(
+        _override(ClaimReconciler, "_watch_machine", lambda *_: None), READY, 0, 1, "stays ready"
+    ),
+    "Nodes of powered-off machines are deleted": Mutation(
+        _override(NodeWriter, "delete", lambda *_: None), READY, 1, 0, "node object"
+    ),
+    "pending shutdown stored on the slot": Mutation(
+        _override(snapshot, "owed_by_slot", lambda *_: None), NEVER_JOINS, 0, 0, "stays on", hands=1
+    ),
+    "Jobs are identified by immutable fields": Mutation(_identify_jobs_by_labels, OFF, 1, 1, "while Job", hands=1),
+    "the claim's finalizer is put back": Mutation(
+        _override(claim_controller, "_stripped", lambda *_: False), READY, 0, 0, "without its finalizer", hands=1
+    ),
+    "the slot's finalizer is put back": Mutation(
+        _override(PendingShutdownTracker, "_needs_finalizer", lambda *_: False),
+        READY,
+        0,
+        0,
+        "without its finalizer",
+        hands=1,
+    ),
+    "Jobs that were tampered with are ended": Mutation(
+        _override(TamperedJobCleaner, "end", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
+    ),
+    "a shutdown Job that is gone is given time": Mutation(
+        _override(SlotSnapshot, "missing_shutdown", ""), UNWANTED, 0, 0, "just switched", hands=1
+    ),
+    "a Job is unsuspended once": Mutation(_skip_template_precondition, OFF, 0, 1, "a second power-on", hands=1),
+    "a missing shutdown record is restored": Mutation(
+        _override(annotation_repair, "_ledger", lambda *_: None), UNWANTED, 0, 1, "just switched", hands=1
+    ),
+    "a deleted schedule releases its claim": Mutation(_remove_schedule_rule("2"), SCHEDULED, 1, 0, "stays for ever"),
+    "the kill switch": Mutation(_remove_schedule_rule("3"), SCHEDULED, 1, 0, "though the kill switch is on"),
+    "a schedule that cannot be read ends nothing": Mutation(
+        _remove_schedule_rule("4"), SCHEDULED, 1, 0, "nobody wished it"
+    ),
+    "a window's end": Mutation(_remove_schedule_rule("6"), SCHEDULED, 1, 0, "long after its window"),
+    "a machine goes off with its claim's end": Mutation(
+        _override(Shutdown, "_begins_in_vain", lambda *_: True), SCHEDULED, 1, 0, "runs on long after"
+    ),
+    "an open window claims the machine": Mutation(_remove_schedule_rule("7"), WINDOW_OPENS, 0, 0, "nobody asks"),
+    "a schedule skips a reclaimed machine": Mutation(_ignore_reclaim_in_schedule, SCHEDULED, 1, 0, "owner's hands"),
+    "on-demand mode creates no claim": Mutation(
+        _override_schedule_input(on_demand=False), ON_DEMAND, 0, 0, "outside its window"
+    ),
+    "deleting a claim skips the rest of the window": Mutation(
+        _override_schedule_input(skipped=False), SCHEDULED, 1, 0, "sent off"
+    ),
+    "a machine stays on for its grace period": Mutation(
+        _override(situation.ScheduleSnapshot, "in_grace", False), SCHEDULED, 1, 0, "grace"
+    ),
+    "a grace period does not restart": Mutation(
+        _override(grace, "_started", lambda *_: None), SCHEDULED, 1, 0, "long after"
+    ),
+    "a claim's end is recorded first": Mutation(
+        _override(situation.ScheduleSnapshot, "new_end", False), WINDOW_CLOSED, 1, 1, "nobody asks"
+    ),
+    "forced claims outside the window are kept": Mutation(
+        _override(slot_backend, "_outside_window", lambda _: False), WINDOW_OPENS, 2, 0, "outside its hours"
+    ),
+    "a schedule ends no claims of others": Mutation(_end_foreign_claims, NEW_SCHEDULE, 1, 0, "nobody wished it"),
+    "a slot follows one schedule": Mutation(
+        _override(SlotBackend, "_taken", lambda *_: None), TWO_SCHEDULES, 0, 0, "nobody wished"
+    ),
+    "repeated boot failures pause the slot": Mutation(
+        _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, 0, 0, "whose boots fail"
+    ),
+    "the autoscaler leaves scheduled machines": Mutation(
+        _override(SlotBackend, "serve", lambda *_: BackendResult()), NEW_SCHEDULE, 0, 0, "the autoscaler may take"
+    ),
+    "the autoscaler may remove unscheduled machines": Mutation(
+        _override(SlotBackend, "forget", lambda *_: BackendResult()), NEW_SCHEDULE, 1, 0, "the autoscaler may not take"
+    ),
+}

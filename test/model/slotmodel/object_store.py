@@ -1,0 +1,403 @@
+"""API objects as interned, canonical values.
+
+States are equal if their objects have the same JSON, so storing an object removes irrelevant differences: informational
+status, messages, and ages beyond every timeout. This also shows that no decision reads those fields. The current time
+is constant. When time passes, the timestamps on the objects move back instead.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from datetime import UTC, datetime, timedelta
+from functools import cache, cached_property
+
+import orjson
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Job, Lease, Pod
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, ReclaimCondition, SlotCondition
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+
+TICK = 10
+"""Seconds per step of model time."""
+OLDEST = 16
+"""Maximum age of a timestamp in ticks. It exceeds every duration in the settings."""
+NOW = datetime(2030, 1, 1, 12, tzinfo=UTC)
+
+KINDS = {
+    kind.__name__: kind for kind in (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job, Pod, Lease)
+}
+_TIMESTAMP_PATTERN = re.compile(r"2030-01-01T\d\d:\d\d:\d\dZ")
+BEFORE = OLDEST
+"""Age given to events before the last window change."""
+LONG_BEFORE = BEFORE + 2
+"""Age given to events before the second-last window change. Each change is one tick younger than this age."""
+_AHEAD = 30
+
+
+def at(age):
+    """Return the time `age` ticks ago. Negative ages are in the future."""
+    return NOW - timedelta(seconds=TICK * age)
+
+
+_TIMESTAMPS = {age: at(age).strftime("%Y-%m-%dT%H:%M:%SZ") for age in range(-_AHEAD, LONG_BEFORE + 1)}
+_AGES = {text: age for age, text in _TIMESTAMPS.items()}
+AHEAD = _TIMESTAMPS[-_AHEAD]
+"""Time of the next window change. It does not get closer as ticks pass."""
+
+
+def timestamp_ago(age=0):
+    """Return the timestamp for `age` ticks ago, capped at `OLDEST`."""
+    return _TIMESTAMPS[min(age, OLDEST)]
+
+
+def before_change(text):
+    """Return what a timestamp becomes when a window opens or closes."""
+    return _TIMESTAMPS[BEFORE if _AGES[text] < BEFORE else LONG_BEFORE]
+
+
+_OLDER = {text: timestamp_ago(age + 1) if age < OLDEST else text for age, text in _TIMESTAMPS.items()} | {AHEAD: AHEAD}
+
+
+def age_of(text):
+    """Return the age of a timestamp in ticks."""
+    return _AGES[text]
+
+
+class Stored:
+    """One version of an object. Equal objects are identical, which makes hashing a state cheap."""
+
+    __slots__ = ("__dict__", "body", "kind", "name", "text")
+
+    def __init__(self, kind, body, text):
+        self.kind = kind
+        self.name = body["metadata"]["name"]
+        self.body = body
+        self.text = text
+
+    @cached_property
+    def key(self):
+        return (self.kind, self.name)
+
+    @cached_property
+    def model(self):
+        return KINDS[self.kind].from_json(self.body)
+
+    @cached_property
+    def older(self):
+        """The object one tick later."""
+        text = _TIMESTAMP_PATTERN.sub(lambda found: _OLDER[found.group()], self.text)
+        return self if text == self.text else store(self.kind, json.loads(text))
+
+    @cached_property
+    def shifted(self):
+        """Like `older`, but not canonicalized, so that timestamps in a cached copy keep their distances."""
+        text = _TIMESTAMP_PATTERN.sub(lambda found: _OLDER[found.group()], self.text)
+        return self if text == self.text else _intern(self.kind, text)
+
+    @cached_property
+    def settled(self):
+        """The object with resourceVersion 1, for use when no stale copy exists."""
+        return self.at_version(1)
+
+    @cached_property
+    def without_jobs(self):
+        """The claim with its startup times normalized. They matter only while it boots or Jobs exist."""
+        status = self.body["status"]
+        asked = {name: timestamp_ago(OLDEST) for name in ("startedAt", "powerRequestedAt") if status.get(name)}
+        if not asked or not self.begun:
+            return self
+        return store(self.kind, {**self.body, "status": {**status, **asked}})
+
+    @cached_property
+    def debt(self):
+        """The slot's pending shutdown as JSON, or {} if it is missing or corrupt."""
+        raw = self.body["metadata"]["annotations"].get(names.ANNOTATION_POWER_DEBT, CORRUPT)
+        return {} if raw == CORRUPT else json.loads(raw)
+
+    @cached_property
+    def paid(self):
+        """Ticks since the slot's pending shutdown completed, or None."""
+        return _AGES[self.debt["paidAt"]] if "paidAt" in self.debt else None
+
+    @cached_property
+    def without_births(self):
+        """The slot with the times of its pending shutdown normalized, for use when no Job exists."""
+        limits = {"since": OLDEST, "paidAt": min(self.paid or 0, SHUTDOWN_OLD)}
+        normalized = {name: _TIMESTAMPS[age] for name, age in limits.items() if name in self.debt}
+        if self.debt.items() >= normalized.items():
+            return self
+        text = json.dumps({**self.debt, **normalized}, separators=(",", ":"))
+        metadata = self.body["metadata"]
+        annotations = {**metadata["annotations"], names.ANNOTATION_POWER_DEBT: text}
+        return store(self.kind, {**self.body, "metadata": {**metadata, "annotations": annotations}})
+
+    @cached_property
+    def begun(self):
+        """Whether the claim's startup has ended, successfully or not."""
+        return self.body["status"].get("phase") not in (None, "pending", "booting")
+
+    @cached_property
+    def age(self):
+        """Ticks since the object was created."""
+        return _AGES[self.body["metadata"]["creationTimestamp"]]
+
+    def aged(self, age):
+        """Return the object with its creation time set to `age` ticks ago."""
+        if self.age == age:
+            return self
+        return store(
+            self.kind, {**self.body, "metadata": {**self.body["metadata"], "creationTimestamp": _TIMESTAMPS[age]}}
+        )
+
+    @property
+    def version(self):
+        return int(self.body["metadata"]["resourceVersion"])
+
+    def at_version(self, version):
+        if self.version == version:
+            return self
+        metadata = {**self.body["metadata"], "resourceVersion": str(version)}
+        return store(self.kind, {**self.body, "metadata": metadata})
+
+    def same_content(self, other):
+        return self is other or self.settled is other.settled
+
+    @property
+    def uid(self):
+        return self.body["metadata"]["uid"]
+
+    def __repr__(self):
+        return f"<{self.kind} {self.name}>"
+
+
+_table = {}
+
+
+def _intern(kind, text):
+    found = _table.get((kind, text))
+    if found is None:
+        found = _table[kind, text] = Stored(kind, json.loads(text), text)
+    return found
+
+
+def store(kind, body):
+    """Return the canonical, interned form of an object."""
+    canonical = _CANONICAL.get(kind, lambda entry: entry)(body)
+    return _intern(kind, orjson.dumps(canonical, option=orjson.OPT_SORT_KEYS).decode())
+
+
+_cache_clearers = [_table.clear]
+
+
+def memoized(function):
+    """Memoize a pure function of interned objects until `clear_caches` is called."""
+    known = cache(function)
+    _cache_clearers.append(known.cache_clear)
+    return known
+
+
+def clear_caches():
+    """Drop all interned objects and memoized results, to free memory between runs."""
+    for forget in _cache_clearers:
+        forget()
+
+
+@memoized
+def by_kind(objects):
+    """Group objects by kind."""
+    kinds = {}
+    for entry in objects:
+        kinds.setdefault(entry.kind, []).append(entry)
+    return {kind: tuple(entries) for kind, entries in kinds.items()}
+
+
+VISIBLE = {
+    SlotCondition.NEEDS_HUMAN,
+    SlotCondition.POWER_UNKNOWN,
+    SlotCondition.POWER_FLAPPING,
+    SlotCondition.KUBELET_ALIVE,
+    SlotCondition.PROTECTED,
+}
+"""The slot conditions that the search keeps. They tell a user that action is needed."""
+REQUESTS = tuple(f"2029-01-01T00:00:0{second}Z" for second in range(1, 5))
+"""Timestamps for successive agent requests. They are compared as text and do not age."""
+DATED = "2029-01-01T00:00:09Z"
+"""The timestamp that the operator adds to a request without one. It does not age."""
+CORRUPT = "spoilt"
+"""The invalid value that a manual change writes into an annotation."""
+STRIPPED = "stripped"
+"""Annotation that tells the invariants that a claim's finalizer was removed manually."""
+NODE_OLD = 3
+"""Ticks after which a Node has had enough time to become Ready."""
+SHUTDOWN_OLD = 4
+"""Ticks after which a machine has had enough time to power off. Must exceed `NODE_OLD`."""
+MAX_ATTEMPTS = 2
+"""Allowed consecutive startup or shutdown failures."""
+GRACE = 2
+"""Ticks that a machine stays on after its window."""
+RETURN_TICKS = 2
+"""Ticks that a machine stays on after its owner returns it."""
+FLAPPING_TICKS = 3
+"""Ticks over which shutdown Jobs are counted to detect flapping."""
+
+
+def _capped(entry, **limits):
+    """Cap the age of each named timestamp at the given number of ticks."""
+    found = {name: at for name, at in entry.items() if name in limits and at is not None and _AGES[at] > limits[name]}
+    return {**entry, **{name: _TIMESTAMPS[limits[name]] for name in found}} if found else entry
+
+
+def _by_window(entry, name):
+    """Normalize a timestamp for which only the window it belongs to matters."""
+    return entry if entry.get(name) is None or _AGES[entry[name]] >= BEFORE else {**entry, name: _TIMESTAMPS[0]}
+
+
+def _attempt_age_limit(attempts):
+    """Return for how many ticks the time of the last shutdown attempt matters."""
+    return 8 if attempts >= MAX_ATTEMPTS else 3
+
+
+def _conditions(status, timed=None, keep=None):
+    entries = []
+    for entry in status.get("conditions", ()):
+        if keep is not None and entry["type"] not in keep:
+            continue
+        kept = {"type": entry["type"], "status": entry["status"]}
+        if entry["type"] == timed and "lastTransitionTime" in entry:
+            kept["lastTransitionTime"] = entry["lastTransitionTime"]
+            kept = _capped(kept, lastTransitionTime=8)
+        entries.append(kept)
+    return sorted(entries, key=lambda entry: entry["type"])
+
+
+def _slot(body):
+    status = body.get("status", {})
+    kept = {"conditions": _conditions(status, keep=VISIBLE)}
+    if status.get("lastClaim"):
+        last = {
+            key: value
+            for key, value in status["lastClaim"].items()
+            if key not in ("deadlineAt", "requestedAt", "energy")
+        }
+        kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, streakAt=6), "withdrawnAt")
+    metadata = body["metadata"]
+    annotations = _capped(metadata.get("annotations", {}), **{names.ANNOTATION_LOCK_TIMESTAMP: 3})
+    ledger = annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
+    if ledger and ledger != CORRUPT:
+        entry = json.loads(ledger)
+        entry["releases"] = [at for at in entry.get("releases", []) if _AGES[at] < FLAPPING_TICKS]
+        entry = _capped(entry, lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)), endedAt=3, drainSince=0)
+        text = json.dumps(entry, separators=(",", ":"))
+        annotations = {**annotations, names.ANNOTATION_SHUTDOWN_LEDGER: text}
+    if names.ANNOTATION_LAST_RECLAIM in annotations:
+        text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[names.ANNOTATION_LAST_RECLAIM])
+        annotations = {**annotations, names.ANNOTATION_LAST_RECLAIM: text}
+    metadata = _capped({**metadata, "annotations": annotations}, deletionTimestamp=0)
+    return {"metadata": metadata, "spec": body["spec"], "status": kept}
+
+
+def _claim(body):
+    status = {key: value for key, value in body.get("status", {}).items() if key not in ("message", "energy")}
+    status["conditions"] = _conditions(status, timed=ClaimCondition.MACHINE_OBSERVED_OFF)
+    status = _capped(
+        status, readyAt=0, finishedAt=6, lastShutdownAttemptAt=_attempt_age_limit(status.get("shutdownAttempts", 0))
+    )
+    if "readyAt" in status:
+        status["readyAt"] = _TIMESTAMPS[OLDEST]
+    spec = {**body["spec"], "requestedAt": _TIMESTAMPS[OLDEST]}
+    if status.get("phase") in ("ready", "failed", "completed") and spec.get("deadlineAt"):
+        spec["deadlineAt"] = _TIMESTAMPS[OLDEST]
+    metadata = _by_window(body["metadata"], "deletionTimestamp")
+    annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
+    return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
+
+
+_IDENTITY = {ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
+
+
+def _template(template):
+    """Reduce a pod template to the Job's identity and its unsuspend token."""
+    token = template.get("metadata", {}).get("annotations", {}).get(names.ANNOTATION_RELEASED)
+    containers = template.get("spec", {}).get("containers", [])
+    env = [entry for entry in containers[0].get("env", []) if entry["name"] in _IDENTITY] if containers else []
+    if not env:
+        return {}
+    token = {names.ANNOTATION_RELEASED: f"//{token.rpartition('/')[2]}"} if token else {}
+    return {"template": {"metadata": {"annotations": token}, "spec": {"containers": [{"env": env}]}}}
+
+
+def _job(body):
+    status = body.get("status", {})
+    return {
+        "metadata": body["metadata"],
+        "spec": {"suspend": body["spec"].get("suspend", False), **_template(body["spec"].get("template", {}))},
+        "status": _capped(status, startTime=4),
+    }
+
+
+def _node(body):
+    taints = [{**taint, "timeAdded": _TIMESTAMPS[OLDEST]} for taint in body["spec"].get("taints") or ()]
+    spec = {**body["spec"], "taints": taints} if taints else body["spec"]
+    metadata = _capped(body["metadata"], creationTimestamp=6)
+    if metadata["annotations"].get(names.ANNOTATION_RECLAIM_REQUESTED_AT) in _AGES:
+        dated = {**metadata["annotations"], names.ANNOTATION_RECLAIM_REQUESTED_AT: DATED}
+        metadata = {**metadata, "annotations": dated}
+    return {**body, "metadata": metadata, "spec": spec}
+
+
+_KEPT = ("observedGeneration", "shutdownStartedAt", "nextCleanup", "skipUntil", "claimRef", "reclaim")
+"""Status fields of a ScheduledMachine that must survive an operator restart."""
+RETURN_PAUSES = (0, 1, 2)
+"""Minimum ticks before an automatic return, indexed by the number of recent returns."""
+
+
+def _reclaim_status(status):
+    """Normalize the reclaim status of a ScheduledMachine."""
+    kept = {name: status[name] for name in ("nodeUid", "requestedAt", "handledAt", "returnedAt") if status.get(name)}
+    returns = min(status.get("returns", 0), len(RETURN_PAUSES) - 1)
+    spaced = returns - ("returnedAt" in kept) > 0
+    limits = {"handledAt": max(RETURN_PAUSES) if spaced else 0, "returnedAt": 0}
+    return {**_capped(kept, **limits), "returns": returns}
+
+
+def _schedule(body):
+    """Normalize a ScheduledMachine. Its generation keeps only whether the status is current."""
+    status = {name: at for name, at in body.get("status", {}).items() if name in _KEPT and at is not None}
+    if "reclaim" in status:
+        status["reclaim"] = _reclaim_status(status["reclaim"])
+    metadata = {**_capped(body["metadata"], deletionTimestamp=0), "generation": 1}
+    if "observedGeneration" in status:
+        metadata["generation"] += status["observedGeneration"] != body["metadata"]["generation"]
+        status["observedGeneration"] = 1
+    if _AGES[status.get("shutdownStartedAt", _TIMESTAMPS[0])] < BEFORE:
+        status = _capped(status, shutdownStartedAt=GRACE)
+    return {"metadata": metadata, "spec": body["spec"], "status": _capped(status, nextCleanup=GRACE, skipUntil=0)}
+
+
+def _cap_deletion_age(body):
+    return {**body, "metadata": _capped(body["metadata"], deletionTimestamp=1)}
+
+
+def _reclaim(body):
+    """Normalize a NodeReclaim. The invariants need only its JobsStopped condition."""
+    metadata = _capped(body["metadata"], deletionTimestamp=RETURN_TICKS + 1)
+    stopped = _conditions(body.get("status", {}), keep={ReclaimCondition.JOBS_STOPPED})
+    return {
+        "metadata": {**metadata, "creationTimestamp": _TIMESTAMPS[OLDEST]},
+        "spec": body["spec"],
+        "status": {"conditions": stopped},
+    }
+
+
+_CANONICAL = {
+    "Node": _slot,
+    "NodeClaim": _claim,
+    "Job": _job,
+    "CoreNode": _node,
+    "Pod": _cap_deletion_age,
+    "NodeReclaim": _reclaim,
+    "ScheduledMachine": _schedule,
+}

@@ -1,0 +1,133 @@
+"""Mutations that disable the safety checks for reclaimed machines. See mutations.py."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.controllers.reclaim import controller
+from homelab_autoscaler.controllers.reclaim import request as owner_request
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.reclaim import auto_return
+from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler, was_reenabled
+from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
+from homelab_autoscaler.reclaim.restore import Restorer
+from homelab_autoscaler.schedule.backend import slot as slot_backend
+from slotmodel.mutations import Mutation
+
+OWNED = "an owner's machine"
+OFF = "an owner's machine that is off"
+IN_USE = "an owner's machine in use"
+SCHEDULED = "an owner's machine on schedule"
+OWNED_AND_RECLAIMED = "an owner's machine that they have taken"
+RECLAIMED = "a machine that somebody has taken"
+JUST_RETURNED = "an owner's machine that has just returned"
+
+
+def _without_annotation(entry, annotation):
+    """Return a copy of the object without one annotation."""
+    kept = {key: value for key, value in entry.metadata.annotations.items() if key != annotation}
+    return entry.model_copy(update={"metadata": entry.metadata.model_copy(update={"annotations": kept})})
+
+
+def _ignore_requests(patch):
+    """Treat a machine as reclaimed only once a NodeReclaim exists."""
+    patch.setattr(SlotSnapshot, "is_reclaimed", property(lambda scope: scope.reclaim is not None))
+
+
+def _ignore_request_in_uncached_check(patch):
+    """Hide the request annotation from the uncached checks before and after unsuspending."""
+    original = UncachedSnapshotReader.read
+
+    def read(this, namespace, name):
+        seen = original(this, namespace, name)
+        if seen is None or seen.node is None:
+            return seen
+        return replace(seen, node=_without_annotation(seen.node, names.ANNOTATION_RECLAIM_REQUESTED))
+
+    patch.setattr(UncachedSnapshotReader, "read", read)
+
+
+def _keep_handled_requests(patch):
+    """Leave handled requests on the Node."""
+    for module in (owner_request, controller):
+        patch.setattr(module, "clear_request", lambda client, node: None)
+
+
+def _ignore_disabled_annotation(patch):
+    """Do not check whether the schedule was already disabled for this request."""
+    original = ScheduleDisabler.disable
+
+    def off(this, machine, request, reason):
+        original(this, _without_annotation(machine, ANNOTATION_RECLAIM_DISABLED), request, reason)
+
+    patch.setattr(ScheduleDisabler, "disable", off)
+
+
+def _auto_return(when):
+    """Return a mutation that automatically returns the machine whenever `when` is true."""
+
+    def due_at(machine, taken, status, *, window):
+        del taken, window
+        return status.handled_at if when(machine) else None
+
+    return lambda patch: patch.setattr(slot_backend, "slot_return_time", due_at)
+
+
+def _require_ready_node(patch):
+    """Detect a manual power-on only if the Node is Ready."""
+    original = SlotSnapshot.powered_on_by_owner.fget
+    patch.setattr(
+        SlotSnapshot, "powered_on_by_owner", property(lambda seen: seen.power is PowerState.ON and original(seen))
+    )
+
+
+RECLAIM_MUTATIONS = {
+    "returns are spaced": Mutation(
+        lambda patch: patch.setattr(auto_return, "_return_delay", lambda _: timedelta()),
+        JUST_RETURNED,
+        2,
+        0,
+        "before its pause",
+    ),
+    "force-deleting a NodeReclaim returns the machine": Mutation(
+        lambda patch: patch.setattr(Restorer, "finish_missed_return", lambda *_: False),
+        RECLAIMED,
+        1,
+        0,
+        "closed for",
+        hands=1,
+    ),
+    "one try at a time of the Job that leaves the cluster": Mutation(
+        lambda patch: patch.setattr(LeaveJobRunner, "_is_current_attempt", lambda *_: True),
+        OWNED_AND_RECLAIMED,
+        1,
+        1,
+        "while Job",
+    ),
+    "a request counts once it is written": Mutation(_ignore_requests, OWNED, 2, 0, "owner's hands"),
+    "request in the uncached check": Mutation(_ignore_request_in_uncached_check, OWNED, 2, 1, "owner's hands"),
+    "handled requests are cleared": Mutation(_keep_handled_requests, OWNED, 1, 0, "stays on its node"),
+    "a schedule is switched off once for each request": Mutation(
+        _ignore_disabled_annotation, SCHEDULED, 2, 0, "a second time"
+    ),
+    "GitOps does not end a manual reclaim": Mutation(_auto_return(was_reenabled), SCHEDULED, 2, 0, "that a hand took"),
+    "automatic return requires an enabled schedule": Mutation(
+        _auto_return(lambda machine: True), SCHEDULED, 1, 0, "nobody did that"
+    ),
+    "manual power-on reclaims the machine": Mutation(
+        lambda patch: patch.setattr(SlotSnapshot, "powered_on_by_owner", False), OFF, 1, 0, "works at the machine"
+    ),
+    "manual power-on is detected on a NotReady node": Mutation(_require_ready_node, OFF, 1, 1, "works at the machine"),
+    "a window leaves a machine on that was on before": Mutation(
+        lambda patch: patch.setattr(slot_backend, "_was_powered_on_by_owner", lambda *_: False),
+        IN_USE,
+        2,
+        0,
+        "works at the machine",
+    ),
+}

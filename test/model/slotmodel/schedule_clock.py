@@ -1,0 +1,105 @@
+"""An abstract schedule clock: the search decides when a window opens or closes.
+
+The controllers always see the next change at the fixed future time `AHEAD`. Past times are reduced to `BEFORE` (before
+the last change) and `LONG_BEFORE` (before the change before that). Any later time is after the last change. The real
+window calculation is replaced here and has its own tests.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC
+from enum import IntEnum
+from typing import NamedTuple
+from zoneinfo import ZoneInfo
+
+from homelab_autoscaler.schedule import evaluation, grace
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+from homelab_autoscaler.schedule.window import WindowChange
+from slotmodel.object_store import AHEAD, BEFORE, LONG_BEFORE, age_of, at
+
+VALID_TIMEZONE = "UTC"
+"""The time zone of a valid schedule. Any other value stands for an invalid schedule."""
+
+
+class Dismissed(IntEnum):
+    """Whether a user ended the claim during this window and since the last spec change."""
+
+    NO = 0
+    PERHAPS = 1
+    """The claim was ended, but the operator may have been unable to detect it."""
+    SURELY = 2
+
+
+class WindowState(NamedTuple):
+    """Schedule state that the search tracks outside the ScheduledMachine.
+
+    Attributes:
+        open: Whether a window is open.
+        late: Ticks that a claim has remained although the schedule requires it to end.
+        served: Ticks that a claim has remained since the schedule last allowed the machine to run.
+        missed: How many of the late ticks passed without a reconcile.
+        idle: Ticks that the machine has stayed on without a reason.
+        dismissed: Whether the schedule must skip the rest of this window.
+    """
+
+    open: bool
+    late: int = 0
+    served: int = 0
+    missed: int = 0
+    idle: int = 0
+    dismissed: Dismissed = Dismissed.NO
+
+
+@dataclass(frozen=True)
+class _Calendar:
+    open: bool
+    zone: ZoneInfo
+    exceptions: tuple = ()
+
+    def changes(self):
+        """Return (time, whether a window opens) pairs in chronological order."""
+        return (
+            (at(LONG_BEFORE - 1), not self.open),
+            (at(BEFORE - 1), self.open),
+            (at(age_of(AHEAD)), not self.open),
+        )
+
+
+def _active(calendar, moment, override=None):
+    del override
+    return next((opens for when, opens in reversed(calendar.changes()) if when <= moment), calendar.open)
+
+
+def _next_change(calendar, moment, override=None):
+    del override
+    return next(
+        (WindowChange(when.astimezone(UTC), opens) for when, opens in calendar.changes() if when > moment), None
+    )
+
+
+def install_clock(patch, stage):
+    """Replace the operator's schedule clock, and report that no other controller handles schedules.
+
+    Args:
+        patch: A pytest monkeypatch.
+        stage: Tells whether a window is open during the current reconcile.
+    """
+
+    zone = ZoneInfo(VALID_TIMEZONE)
+
+    def calendar(schedule):
+        if schedule.timezone != VALID_TIMEZONE:
+            raise ValueError(schedule.timezone)
+        return _Calendar(stage.fact("open"), zone)
+
+    patch.setattr(evaluation, "parse_schedule", calendar)
+    patch.setattr(evaluation, "validate_spec", lambda spec, name: ())
+    patch.setattr(evaluation, "active_exception", lambda calendar, moment: None)
+    for module in (evaluation, grace):
+        patch.setattr(module, "active", _active)
+        patch.setattr(module, "next_change", _next_change)
+    patch.setattr(
+        evaluation.ScheduleStateCache, "get", lambda this, machine, now: evaluation.evaluate_schedule(machine, now)
+    )
+    patch.setattr(FiveSpotDetector, "active_controller", lambda this, now: None)

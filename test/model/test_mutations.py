@@ -1,0 +1,35 @@
+"""The search is deterministic and detects every disabled safety check."""
+
+import pytest
+from slotmodel import scenarios
+from slotmodel.mutations import MUTATIONS
+from slotmodel.object_store import clear_caches
+from slotmodel.reclaim_mutations import RECLAIM_MUTATIONS
+from slotmodel.search import Search
+from slotmodel.system_under_test import SystemUnderTest
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_search_is_deterministic(monkeypatch):
+    runs = []
+    for _ in range(2):
+        result = Search(SystemUnderTest(monkeypatch)).run([scenarios.start("a ready machine", 1, 0)])
+        clear_caches()
+        runs.append((result.states, result.transitions))
+    assert runs[0] == runs[1]
+
+
+@pytest.mark.requirement("CLAIM-27", "CLAIM-145", "CLAIM-148", "FAULT-136")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("name", MUTATIONS | RECLAIM_MUTATIONS)
+@pytest.mark.matrix
+def test_search_finds_counterexample_when_safety_check_is_disabled(monkeypatch, name):
+    mutation = (MUTATIONS | RECLAIM_MUTATIONS)[name]
+    mutation.remove(monkeypatch)
+    search = Search(SystemUnderTest(monkeypatch), max_seconds=120)
+    result = search.run([scenarios.start(mutation.start, mutation.intents, mutation.faults, mutation.hands)])
+    clear_caches()
+    print(f"\nwithout: {name}: {result.report()}")
+    assert mutation.breaks in result.rule, result.report()
+    assert result.counterexample, result.report()

@@ -1,0 +1,173 @@
+"""A real Prometheus scrapes the leader and a standby while the demo runs."""
+
+import contextlib
+import json
+import math
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+import urllib.parse
+import urllib.request
+from dataclasses import dataclass
+
+import pytest
+import yaml
+from devices.process import ServerProcess, tcp_ready
+from monitoring_config import ALERTS, ROOT, RULE_FILE, panel_queries, variable_selectors
+from prometheus_client.parser import text_string_to_metric_families
+
+from homelab_api.v2alpha1 import Node, SlotPhase
+from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.runtime.testing import eventually
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.scenarios.base import LEASE_NAME, OPERATOR_NAMESPACE
+from kube_sandbox.net import free_port
+
+pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(600)]
+
+COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli"]
+STEP = 0.25
+UNKNOWN_GROUP_ALERT = 'ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="rack-9"}'
+
+
+def fetch(port, path):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=60) as answer:
+        return answer.read().decode()
+
+
+@dataclass(frozen=True)
+class DemoRun:
+    """The ports and start time of a demo run, with helpers to query Prometheus."""
+
+    prometheus: int
+    leader: int
+    standby: int
+    began: float
+
+    def ask(self, what, **query):
+        return json.loads(fetch(self.prometheus, f"/api/v1/{what}?{urllib.parse.urlencode(query)}"))["data"]
+
+    def now(self, expression):
+        return [float(series["value"][1]) for series in self.ask("query", query=expression)["result"]]
+
+    def ever(self, expression):
+        # A range ends at its last whole step. Add one step to include the latest sample.
+        span = {"start": self.began, "end": time.time() + STEP, "step": STEP}
+        found = self.ask("query_range", query=expression, **span)["result"]
+        return {number for series in found for _, value in series["values"] if math.isfinite(number := float(value))}
+
+
+def start_prometheus(directory, demo):
+    pods = [
+        {"targets": [f"127.0.0.1:{port}"], "labels": {"namespace": OPERATOR_NAMESPACE, "pod": pod}}
+        for pod, port in {"leader": demo.leader, "standby": demo.standby}.items()
+    ]
+    config = {
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+        "rule_files": ["rules.yaml"],
+        "scrape_configs": [{"job_name": "manager", "static_configs": pods}],
+    }
+    (directory / "rules.yaml").write_text(yaml.safe_dump(RULE_FILE))
+    (directory / "prometheus.yaml").write_text(yaml.safe_dump(config))
+    flags = [
+        f"--config.file={directory / 'prometheus.yaml'}",
+        f"--storage.tsdb.path={directory / 'series'}",
+        f"--web.listen-address=127.0.0.1:{demo.prometheus}",
+    ]
+
+    def scrapes():
+        with contextlib.suppress(OSError):
+            return demo.now("up")
+
+    return ServerProcess(["prometheus", *flags], directory / "prometheus.log", scrapes)
+
+
+def start_standby(directory, kubeconfig, port):
+    flags = [
+        f"--kubeconfig={kubeconfig}",
+        f"--namespace={pool.NAMESPACE}",
+        f"--own-namespace={OPERATOR_NAMESPACE}",
+        f"--lease-name={LEASE_NAME}",
+        f"--metrics-address=127.0.0.1:{port}",
+        "--health-address=",
+        "--grpc-address=",
+        "--page-address=",
+    ]
+    return ServerProcess([*COMMAND, "manager", *flags], directory / "standby.log", tcp_ready(port))
+
+
+@pytest.fixture(scope="module")
+def demo(tmp_path_factory):
+    """A finished demo run. A slot without a pool is then added to trigger an alert."""
+    directory = tmp_path_factory.mktemp("day")
+    day = DemoRun(free_port(), free_port(), free_port(), time.time())
+    with contextlib.ExitStack() as stack:
+        stack.callback(start_prometheus(directory, day).stop)
+        flags = ["--keep", f"--data-dir={directory / 'demo'}", f"--metrics-address=127.0.0.1:{day.leader}"]
+        output = subprocess.run([*COMMAND, "demo", *flags], stdout=subprocess.PIPE, text=True, check=True).stdout
+        for pid in reversed(re.search(r"^  kill ([\d ]+)$", output, re.MULTILINE)[1].split()):
+            stack.callback(os.kill, int(pid), signal.SIGTERM)
+        endpoints = json.loads((directory / "demo/sandbox.json").read_text())
+        stack.callback(start_standby(directory, endpoints["kubeconfig"], day.standby).stop)
+        stray = pool.slot(9, endpoints["bmc"])
+        stray["metadata"]["labels"] = {}
+        with connected(endpoints["kubeconfig"]) as (client, _, _):
+            client.create_json(Node, stray, pool.NAMESPACE)
+        eventually(lambda: day.now(UNKNOWN_GROUP_ALERT), 120, what="the alert of the stray slot")
+        known = 'informer_store_objects{pod="standby",resource="nodes",group!=""} == 4'
+        eventually(lambda: day.now(known), 120, what="the standby's caches")
+        yield day
+
+
+def test_every_dashboard_query_returns_data(demo):
+    assert [title for title, _, expression in panel_queries() if not demo.ever(expression)] == []
+    offered = {
+        label: demo.ask(f"label/{label}/values", **{"match[]": of}) for label, of in variable_selectors().items()
+    }
+    assert offered == {"job": ["manager"], "group": [pool.GROUP]}
+
+
+def test_dashboard_values_match_demo(demo):
+    panel = {title: expression for title, _, expression in panel_queries()}
+    for title, count in {"Off": 3, "Ready": 0, "Wanted": 0, "In trouble": 1}.items():
+        eventually(lambda title=title, count=count: demo.now(panel[title]) == [count], 60, what=title)
+    assert {SlotPhase.OFF, SlotPhase.READY} <= {list(SlotPhase)[int(n)] for n in demo.ever(panel["Phases"])}
+    # At least: on a loaded computer the autoscaler may ask for a third machine.
+    for name in ("boot_duration_seconds_count", "drains_total", "claims_ended_total"):
+        assert max(demo.ever(f"sum(homelab_autoscaler_{name})")) >= 2
+
+
+def test_standby_exports_only_zeros_for_pool_metrics(demo):
+    families = text_string_to_metric_families(fetch(demo.standby, "/metrics"))
+    ours = [s for family in families for s in family.samples if s.name.startswith("homelab") and "group" in s.labels]
+    assert {(sample.value, sample.labels.get("slot")) for sample in ours} == {(0, None)}
+
+
+def test_all_rules_evaluate_and_slot_without_pool_has_pending_alert(demo):
+    rules = [rule for group in demo.ask("rules")["groups"] for rule in group["rules"]]
+    assert {rule["name"]: rule["health"] for rule in rules} == {rule["alert"]: "ok" for rule in ALERTS.values()}
+    assert not demo.ever('ALERTS{alertstate="firing"}')
+    assert demo.ever(UNKNOWN_GROUP_ALERT)
+
+
+def test_metrics_docs_match_exported_metrics(demo):
+    page = (ROOT / "docs/metrics.md").read_text().partition("## The agent")[0]
+    rows = re.findall(r"^\| `(\w+)` \| (\w+) \| (.+?) \| (.+) \|$", page, re.MULTILINE)
+    exported = {
+        family.name + ("_total" if family.type == "counter" else ""): family
+        for family in text_string_to_metric_families(fetch(demo.leader, "/metrics"))
+        if not re.fullmatch(r"process_.*|python_.*|.*_created", family.name)
+    }
+    assert {name for name, *_ in rows} == exported.keys()
+    for name, kind, labels, meaning in rows:
+        assert (exported[name].type, exported[name].documentation) == (kind, meaning)
+        assert exported[name].samples or not labels.startswith("`group`"), f"the day has no series of {name}"
+        for sample in exported[name].samples:
+            assert sample.labels.keys() - {"le"} == set(re.findall(r"`(\w+)`", labels)), name
+
+
+def test_metrics_pass_promtool_check(demo):
+    subprocess.run(["promtool", "check", "metrics"], input=fetch(demo.leader, "/metrics"), text=True, check=True)

@@ -1,0 +1,41 @@
+"""The documentation site, the CLI reference and the README."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+from doc_snippets import DOCS
+
+ROOT = DOCS.parent
+pytestmark = pytest.mark.timeout(300)
+
+
+def run_python(*arguments):
+    done = subprocess.run([sys.executable, *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_site_builds_strictly_and_loads_no_external_resources(tmp_path):
+    run_python("-m", "mkdocs", "build", "--strict", f"--site-dir={tmp_path}")
+    foreign = re.compile(r"""(?:<(?!a )\w+ [^>]*\b(?:src|href)=|url\(|@import )["']?(?:https?:)?//[\w.]+""")
+    for path in (*tmp_path.rglob("*.html"), *tmp_path.rglob("*.css"), *tmp_path.rglob("*.svg")):
+        text = path.read_text("utf-8")
+        assert foreign.findall(text) == [], path.name
+        assert not re.search(r"<p>(```|\|)", text), f"{path.name}: a block or a table was not understood"
+    steps = (tmp_path / "install.html").read_text("utf-8")
+    assert "<ol start" not in steps, "steps with blocks in them stay one list"
+    assert "<title>Commands" in (tmp_path / "cli.html").read_text("utf-8")
+
+
+@pytest.mark.requirement("CHANGE-11")
+def test_cli_reference_is_up_to_date():
+    run_python("hack/generate_cli.py", "--check")
+
+
+def test_readme_is_short_and_its_links_and_make_targets_exist():
+    text = (ROOT / "README.md").read_text("utf-8")
+    assert len(text.splitlines()) <= 50
+    assert [path for path in re.findall(r"\]\(([^)#]+)", text) if not (ROOT / path).exists()] == []
+    targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
+    assert set(re.findall(r"(?:^|`)make ([\w-]+)", text, re.MULTILINE)) <= set(targets)

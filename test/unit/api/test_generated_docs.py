@@ -1,0 +1,99 @@
+"""The generated documentation is complete and up to date."""
+
+import importlib.util
+import re
+from pathlib import Path
+
+import pytest
+
+from homelab_api import names, v2alpha1
+from homelab_api.crd import DEFINITIONS, field_descriptions
+from homelab_api.fivespot import v1alpha1
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.phase import RULES
+from homelab_autoscaler.schedule.table import SCHEDULE_RULES as SCHEDULE_LAW
+from homelab_autoscaler.settings import Settings
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+@pytest.fixture(scope="module")
+def generator():
+    spec = importlib.util.spec_from_file_location("generate_docs", ROOT / "hack" / "generate_docs.py")
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+@pytest.mark.requirement("CHANGE-5", "CHANGE-9")
+def test_committed_docs_are_up_to_date(generator):
+    assert generator.limit_mismatch_conditions() == [], "run hack/generate_docs.py and commit what it writes"
+
+
+def test_generator_check_detects_stale_page(generator, tmp_path, monkeypatch):
+    monkeypatch.setattr(generator, "DOCS", tmp_path)
+    monkeypatch.setattr("sys.argv", ["generate_docs.py"])
+    assert generator.main() == 0
+    assert generator.limit_mismatch_conditions() == []
+    (tmp_path / "input-law.md").write_text("by hand\n")
+    monkeypatch.setattr("sys.argv", ["generate_docs.py", "--check"])
+    assert generator.main() == 1
+
+
+def test_docs_do_not_require_standalone_kustomize():
+    pages = [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]
+    assert [page.name for page in pages if re.search(r"\bkustomize (edit|build)\b", page.read_text("utf-8"))] == []
+
+
+def test_decision_table_page_lists_every_rule(generator):
+    lines = [line for line in generator.decision_table_markdown().splitlines()[2:] if line.startswith("|")]
+    assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in RULES]
+
+
+@pytest.mark.requirement("CHANGE-6")
+def test_api_reference_lists_every_field_of_every_kind(generator):
+    page = generator.api_page()
+    types = [*vars(v2alpha1).values(), *vars(v1alpha1).values()]
+    kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}
+    assert {definition.model for definition in DEFINITIONS} == kinds
+    for kind in kinds:
+        for part in ("spec", "status"):
+            for field in kind.model_fields[part].annotation.model_fields.values():
+                assert f"| `{field.alias}` |" in page, f"{kind.__name__}.{part}.{field.alias}"
+
+
+def test_schedule_table_page_lists_every_rule_and_input(generator):
+    page = generator.schedule_table_page()
+    assert re.findall(r"^\| (\w+) \|", page, re.MULTILINE) == [row.number for row in SCHEDULE_LAW]
+    for name in {name for row in SCHEDULE_LAW for name in row.when}:
+        assert f"\n- `{name}`: " in page
+
+
+def test_field_description_comes_from_attribute_docstring():
+    described = field_descriptions(Group.model_fields["status"].annotation)
+    assert described["slots"] == "Slots whose label names the pool."
+    assert described["on"] == "Machines whose kubelet speaks, Ready or not: they are on."
+
+
+def test_api_reference_lists_every_label_annotation_and_taint(generator):
+    page = generator.api_page()
+    for name, value in [*vars(names).items(), *vars(v1alpha1).items()]:
+        if name.isupper() and not name.startswith("_") and isinstance(value, str) and "/" in value:
+            assert f"`{value}`" in page, name
+
+
+def test_api_reference_describes_every_enum_value(generator):
+    page = generator.api_page()
+    for words in generator.ENUMS:
+        for entry in words:
+            assert f"- `{entry.value}`: " in page, entry
+
+
+def test_settings_page_lists_every_setting_with_default(generator):
+    page = generator.settings_page()
+    for name in Settings.model_fields:
+        assert f"| `{name}` | " in page
+    assert "| `job_timeout` | 5m0s |" in page
+    assert "| `max_attempts` | 3 |" in page
+    assert "One boot can take 12m10s" in page

@@ -1,0 +1,60 @@
+"""Tests for how `status` and `explain` show a pool that is frozen or in dry-run mode."""
+
+import io
+from dataclasses import replace
+
+import pytest
+from rich.console import Console
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.cli.commands.explain import explanation_table
+from homelab_autoscaler.cli.commands.status import overview
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+
+def render_lines(renderable):
+    screen = io.StringIO()
+    Console(file=screen, width=300).print(renderable)
+    return [" ".join(line.split()) for line in screen.getvalue().splitlines()]
+
+
+@pytest.fixture
+def make_pool(make):
+    def build(*, until=None, conditions=()):
+        annotations = (
+            {names.ANNOTATION_FREEZE: FreezeAnnotation(make.at(until), make.at(0), "router").serialize()}
+            if until
+            else {}
+        )
+        metadata = {"name": "pool", "namespace": "lab", "annotations": annotations}
+        return Group.from_json({"metadata": metadata, "spec": {}, "status": {"conditions": list(conditions)}})
+
+    return build
+
+
+@pytest.mark.requirement("FREEZE-11")
+def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool):
+    frozen = make_pool(until=60)
+    [line] = [
+        line
+        for line in render_lines(overview(PoolSnapshot((frozen,), (make.slot(),), at=make.at(10)), "lab"))
+        if "wanted" in line
+    ]
+    assert line.endswith("; frozen until 2026-03-04T09:39:15Z: router")
+    snapshot = make.snapshot(make.claim(phase="pending"), group=frozen, at=10)
+    lines = render_lines(explanation_table(snapshot, settings))
+    assert "frozen pool pool is frozen until 2026-03-04T09:39:15Z: router" in lines
+    assert "fires now nothing: StartNode waits for the end of the freeze" in lines
+    assert "fires now StartNode" in render_lines(explanation_table(replace(snapshot, now=make.at(60)), settings))
+
+
+def test_status_and_explain_show_dry_run(make, settings, make_pool):
+    condition = {"type": "Frozen", "status": "True", "reason": "OnlyWatching"}
+    for status, is_dry_run in (("True", True), ("False", False)):
+        group = make_pool(conditions=[{**condition, "status": status}])
+        lines = render_lines(overview(PoolSnapshot((group,), (make.slot(),), at=make.at(10)), "lab"))
+        assert any(line.endswith("; its manager only watches") for line in lines) is is_dry_run
+        lines = render_lines(explanation_table(make.snapshot(make.claim(phase="pending"), group=group), settings))
+        assert ("fires now nothing: StartNode would, but its manager only watches" in lines) is is_dry_run

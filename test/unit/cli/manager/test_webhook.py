@@ -1,0 +1,78 @@
+"""Tests for the webhook flags: the policy that they produce and the checks at startup."""
+
+import pytest
+
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, manager_user, service_account_name
+from homelab_autoscaler.install.permissions import CERTIFICATE_SECRETS
+from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
+from homelab_autoscaler.webhook.identity import SelfSubjectReview
+
+GRPC = "homelab-autoscaler-grpc"
+
+
+class FakeReviewClient:
+    """A fake client that answers a SelfSubjectReview with a user name or raises an error."""
+
+    def __init__(self, answer):
+        self.answer = answer
+
+    def create_json(self, kind, body, namespace):
+        if isinstance(self.answer, Exception):
+            raise self.answer
+        return SelfSubjectReview.from_json({"status": {"userInfo": {"username": self.answer}}})
+
+
+def violating_fields(policy, slot):
+    return sorted(path for path, _ in policy.violations(slot))
+
+
+def slot_with_startup_pod(make, **pod):
+    return make.slot(spec={"startupPodSpec": {"image": "local", **pod}})
+
+
+def volumes(*secrets):
+    return [{"name": f"v{i}", "mountPath": f"/{i}", "secretName": name} for i, name in enumerate(secrets)]
+
+
+@pytest.mark.requirement("CLAIM-224")
+def test_default_policy_forbids_manager_service_account_and_secrets(make):
+    policy = WebhookFlags().pod_policy("homelab-autoscaler", GRPC)
+    slot = slot_with_startup_pod(
+        make, serviceAccount="homelab-autoscaler", volumes=volumes(*CERTIFICATE_SECRETS, "bmc")
+    )
+    mounted = [f"spec.startupPodSpec.volumes[{i}].secretName" for i in range(len(CERTIFICATE_SECRETS))]
+    assert violating_fields(policy, slot) == ["spec.startupPodSpec.serviceAccount", *mounted]
+
+
+def test_policy_allows_other_values_unless_flags_restrict_them(make):
+    slot = slot_with_startup_pod(make, serviceAccount="mine", volumes=volumes("bmc-1"))
+    assert violating_fields(WebhookFlags().pod_policy(None, GRPC), slot) == []
+    restricted = WebhookFlags(images=("elsewhere/*",), secrets=("bmc-*",), service_accounts=("other",))
+    violations = violating_fields(restricted.pod_policy(None, GRPC), slot)
+    assert "spec.startupPodSpec.image" in violations
+    assert "spec.startupPodSpec.serviceAccount" in violations
+    assert "spec.startupPodSpec.volumes[0].secretName" not in violations
+
+
+def test_service_account_name_is_extracted_only_from_service_account_users():
+    assert (
+        service_account_name("system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler")
+        == "homelab-autoscaler"
+    )
+    assert service_account_name("alice") is None
+
+
+def test_webhook_fails_at_startup_on_kubernetes_older_than_1_28():
+    old = FakeReviewClient(KindNotServedError("the server could not find the requested resource"))
+    with pytest.raises(UsageError, match=r"--webhook-address: .* use Kubernetes 1\.28 or later"):
+        manager_user(old, WebhookFlags(address=":9443"))
+    assert manager_user(old, WebhookFlags()) == ""
+
+
+def test_manager_identity_is_required_only_when_webhook_is_enabled():
+    forbidding = FakeReviewClient(ForbiddenError("no"))
+    with pytest.raises(CommandError, match="who we are"):
+        manager_user(forbidding, WebhookFlags(address=":9443"))
+    assert manager_user(forbidding, WebhookFlags()) == ""
+    assert manager_user(FakeReviewClient("alice"), WebhookFlags(address=":9443")) == "alice"

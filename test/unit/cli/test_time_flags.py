@@ -1,0 +1,53 @@
+"""Tests for parsing time flags such as `--until`."""
+
+import time
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.time_flags import parse_future_time
+
+WEEK = timedelta(days=7)
+
+
+@pytest.fixture(autouse=True)
+def berlin_time_zone(monkeypatch):
+    monkeypatch.setenv("TZ", "Europe/Berlin")
+    time.tzset()
+    yield
+    monkeypatch.undo()
+    time.tzset()
+
+
+@pytest.mark.parametrize(
+    ("text", "now", "expected"),
+    [
+        ("18:00", "2026-03-04T12:00:00+00:00", "2026-03-04T18:00:00+01:00"),
+        ("18:00", "2026-03-04T17:00:00+00:00", "2026-03-05T18:00:00+01:00"),
+        ("0:30", "2026-03-04T23:10:00+00:00", "2026-03-05T00:30:00+01:00"),
+        ("06:00", "2026-03-28T20:00:00+00:00", "2026-03-29T06:00:00+02:00"),
+        ("90m", "2026-03-04T12:00:00.5+00:00", "2026-03-04T13:30:00+00:00"),
+        ("2026-03-05T00:00:00Z", "2026-03-04T12:00:00+00:00", "2026-03-05T00:00:00+00:00"),
+    ],
+)
+def test_time_flag_accepts_time_of_day_duration_and_timestamp(text, now, expected):
+    assert parse_future_time("--until", text, datetime.fromisoformat(now), WEEK) == datetime.fromisoformat(expected)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("soon", "not understood"),
+        ("25:00", "not understood"),
+        ("90", "not understood"),
+        ("2026-03-05T00:00:00", "not understood"),
+        ("0s", "past"),
+        ("2026-03-01T00:00:00Z", "past"),
+        ("169h", "more than 168h0m0s ahead"),
+        ("99999999999999h", "not understood"),
+    ],
+)
+def test_time_flag_rejects_malformed_past_and_distant_values(text, message):
+    with pytest.raises(UsageError, match=f"--until: .*{message}"):
+        parse_future_time("--until", text, datetime(2026, 3, 4, 12, tzinfo=UTC), WEEK)

@@ -1,0 +1,296 @@
+"""Tests that the manifests in config/ are secure and consistent with the manager's code."""
+
+import importlib.util
+import json
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.main import get_command
+
+from homelab_api import names
+from homelab_api.core import Lease
+from homelab_api.crd import DEFINITIONS
+from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULES
+from homelab_autoscaler.cli.commands.manager import app
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags
+from homelab_autoscaler.install.permissions import (
+    AGENT_PERMISSIONS,
+    CERTIFICATE_SECRETS,
+    CLUSTER_API_PERMISSIONS,
+    LEADER_LEASE,
+    MANAGER_PERMISSIONS,
+    WEBHOOK_CONFIGURATION,
+)
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.provider.server import ProviderOptions
+from homelab_autoscaler.runtime import ObjectList
+from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE as ORIGINAL_LEASE
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+from homelab_autoscaler.webhook import handlers
+
+ROOT = Path(__file__).parents[3]
+CONFIG = ROOT / "config"
+CRD_RESOURCES = {definition.model.resource.group_resource for definition in DEFINITIONS}
+LISTED_BY_NAME = {("leases", (ORIGINAL_LEASE,))}
+"""Resources that the manager lists only with `fieldSelector=metadata.name=...`. See `OriginalController`."""
+
+
+class RecordingClient:
+    """A fake client that records list requests."""
+
+    def __init__(self):
+        self.requests = []
+
+    def list(self, kind, namespace, *, field_selector):
+        self.requests.append((kind, namespace, field_selector))
+        return ObjectList([], "1")
+
+
+def load_hack_script(name):
+    spec = importlib.util.spec_from_file_location(name, ROOT / "hack" / f"{name}.py")
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def load_manifests(*folders):
+    """Return all objects in these folders of config/, except Kustomize's own files."""
+    paths = [path for folder in folders for path in sorted((CONFIG / folder).glob("*.yaml"))]
+    bodies = [body for path in paths for body in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader)]
+    return [body for body in bodies if body["kind"] not in {"Kustomization", "Component"}]
+
+
+def find_manifest(kind, name, *folders):
+    return next(body for body in load_manifests(*folders) if (body["kind"], body["metadata"]["name"]) == (kind, name))
+
+
+def deployment():
+    return find_manifest("Deployment", MANAGER, "manager")
+
+
+def container():
+    (manager,) = deployment()["spec"]["template"]["spec"]["containers"]
+    return manager
+
+
+@pytest.mark.requirement("CHANGE-14")
+def test_committed_roles_are_up_to_date():
+    assert load_hack_script("generate_rbac").limit_mismatch_conditions() == [], (
+        "run hack/generate_rbac.py and commit what it writes"
+    )
+
+
+def test_generator_detects_stale_role(monkeypatch, tmp_path):
+    generator = load_hack_script("generate_rbac")
+    monkeypatch.setattr(generator, "CONFIG", tmp_path / "config")
+    monkeypatch.setattr("sys.argv", ["generate_rbac.py", "--check"])
+    assert generator.main() == 1
+    monkeypatch.setattr("sys.argv", ["generate_rbac.py"])
+    assert generator.main() == 0
+    assert generator.limit_mismatch_conditions() == []
+    (tmp_path / "config" / "rbac" / "role.yaml").write_text("rules: []\n")
+    assert generator.limit_mismatch_conditions() == ["config/rbac/role.yaml"]
+
+
+def shipped_rules():
+    everything = [*load_manifests("rbac", "pool"), *load_manifests("components/all-namespaces")]
+    roles = [body for body in everything if body["kind"] in {"Role", "ClusterRole"}]
+    assert len(roles) == 10
+    return [(role["metadata"]["name"], rule) for role in roles for rule in role["rules"]]
+
+
+@pytest.mark.requirement("FAULT-134")
+def test_no_role_has_a_wildcard():
+    for name, rule in shipped_rules():
+        assert "*" not in json.dumps(rule), name
+
+
+def test_cluster_api_component_uses_wildcards_only_for_provider_groups():
+    roles = [body for body in load_manifests("components/cluster-api") if body["kind"] == "ClusterRole"]
+    wildcard_groups = [rule["apiGroups"] for role in roles for rule in role["rules"] if "*" in json.dumps(rule)]
+    assert wildcard_groups == [["bootstrap.cluster.x-k8s.io"], ["infrastructure.cluster.x-k8s.io"]]
+
+
+@pytest.mark.requirement("FIELD-186")
+def test_secrets_are_never_listed_and_are_accessed_only_by_name():
+    secret_rules = [rule for _, rule in shipped_rules() if "secrets" in rule["resources"]]
+    assert {verb for rule in secret_rules for verb in rule["verbs"]} == {"create", "get", "patch"}
+    assert all(rule["verbs"] == ["create"] or rule["resourceNames"] for rule in secret_rules)
+
+
+def test_no_role_allows_escalation_impersonation_or_pod_creation():
+    for name, rule in shipped_rules():
+        assert not {"escalate", "bind", "impersonate"} & set(rule["verbs"]), name
+        assert not ("pods" in rule["resources"] and "create" in rule["verbs"]), name
+
+
+def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
+    for permission in (*MANAGER_PERMISSIONS, *CLUSTER_API_PERMISSIONS, *AGENT_PERMISSIONS):
+        assert permission.reason, permission
+        assert list(permission.verbs) == sorted(permission.verbs), permission
+        if permission.names:
+            assert not {"create", "deletecollection"} & set(permission.verbs), permission
+            # A list or watch request has a resource name only if its fieldSelector gives one.
+            if {"list", "watch"} & set(permission.verbs):
+                assert (permission.resource, permission.names) in LISTED_BY_NAME, "add the caller to LISTED_BY_NAME"
+
+
+def test_five_spot_lease_is_listed_with_name_field_selector():
+    client = RecordingClient()
+    FiveSpotDetector(client).active_controller(datetime(2026, 3, 4, tzinfo=UTC))
+    assert client.requests == [(Lease, None, f"metadata.name={ORIGINAL_LEASE}")]
+
+
+def test_bindings_use_service_account_in_manager_namespace():
+    built = [*manager_roles(InstallNamespaces("elsewhere", "lab")), *pool_roles(InstallNamespaces("elsewhere", "lab"))]
+    bindings = [body for body in built if body["kind"].endswith("Binding")]
+    assert {subject["namespace"] for body in bindings for subject in body["subjects"]} == {"elsewhere"}
+    assert {body["metadata"].get("namespace") for body in bindings} == {
+        None,
+        "elsewhere",
+        "lab",
+        "kube-node-lease",
+        "default",
+    }
+
+
+def test_all_namespaces_mode_uses_cluster_role():
+    assert {body["kind"] for body in pool_roles(InstallNamespaces(pools=None))} == {"ClusterRole", "ClusterRoleBinding"}
+
+
+def test_deployment_args_are_valid_manager_flags():
+    command, *flags = container()["args"]
+    assert command == "manager"
+    parsed = get_command(app).make_context("manager", list(flags)).params
+    assert parsed["namespace"] == POOLS_NAMESPACE
+    assert parsed["webhook_address"] == ":9443"
+    priority = find_manifest("PriorityClass", parsed["job_priority_class"], "manager")
+    assert priority["value"] > 0
+
+
+def test_manager_pod_is_hardened_and_has_probes():
+    pod = deployment()["spec"]["template"]["spec"]
+    assert pod["securityContext"]["runAsNonRoot"] is True
+    assert pod["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
+    security_context = container()["securityContext"]
+    assert security_context == {
+        "allowPrivilegeEscalation": False,
+        "readOnlyRootFilesystem": True,
+        "capabilities": {"drop": ["ALL"]},
+    }
+    assert container()["resources"]["limits"]["memory"]
+    assert {"livenessProbe", "readinessProbe", "startupProbe"} <= container().keys()
+    accounts = [body for body in load_manifests("rbac", "pool") if body["kind"] == "ServiceAccount"]
+    assert [body["automountServiceAccountToken"] for body in accounts] == [False, False]
+
+
+def test_services_and_default_addresses_match_container_ports():
+    ports = {port["name"]: port["containerPort"] for port in container()["ports"]}
+    defaults = {parameter.name: parameter.default for parameter in get_command(app).params}
+    flags = {"metrics": "metrics_address", "health": "health_address", "grpc": "grpc_address"}
+    for port, flag in flags.items():
+        assert defaults[flag].endswith(f":{ports[port]}")
+    services = [body for body in load_manifests("webhook", "grpc", "prometheus") if body["kind"] == "Service"]
+    assert sorted(port["targetPort"] for body in services for port in body["spec"]["ports"]) == [
+        "grpc",
+        "metrics",
+        "webhook",
+    ]
+    for body in services:
+        selector = {**body["spec"]["selector"]}
+        selector.pop(names.LABEL_LEADER, None)
+        assert selector == deployment()["spec"]["selector"]["matchLabels"]
+    assert find_manifest("Service", "homelab-autoscaler-grpc", "grpc")["spec"]["selector"][names.LABEL_LEADER] == "true"
+
+
+def test_object_names_in_manifests_match_defaults_in_code():
+    defaults = {parameter.name: parameter.default for parameter in get_command(app).params}
+    grpc, webhook = ProviderOptions().service, WebhookFlags().service
+    assert find_manifest("Service", grpc, "grpc")
+    assert find_manifest("Service", webhook, "webhook")
+    assert (
+        find_manifest("ServiceAccount", JobOptions().service_account, "pool")["metadata"]["namespace"]
+        == POOLS_NAMESPACE
+    )
+    assert (defaults["lease_name"], defaults["grpc_service"], defaults["webhook_service"]) == (
+        LEADER_LEASE,
+        grpc,
+        webhook,
+    )
+    assert set(CERTIFICATE_SECRETS) == {webhook, *(f"{grpc}-{role}" for role in ("ca", "client", "server"))}
+    assert deployment()["metadata"]["namespace"] == names.DEFAULT_NAMESPACE
+    assert find_manifest("ValidatingWebhookConfiguration", handlers.WEBHOOK_CONFIGURATION_NAME, "webhook")
+    assert defaults["webhook_configuration"] == handlers.WEBHOOK_CONFIGURATION_NAME == WEBHOOK_CONFIGURATION
+
+
+@pytest.mark.requirement("FIELD-133")
+def test_webhook_covers_only_create_and_update_of_own_crds_and_fails_open():
+    configuration = find_manifest("ValidatingWebhookConfiguration", MANAGER, "webhook")
+    for webhook in configuration["webhooks"]:
+        (rule,) = webhook["rules"]
+        (resource,) = rule["resources"]
+        (group,) = rule["apiGroups"]
+        assert f"{resource}.{group}" in CRD_RESOURCES
+        assert set(rule["operations"]) <= {"CREATE", "UPDATE"}
+        assert (webhook["failurePolicy"], webhook["sideEffects"]) == ("Ignore", "None")
+        assert webhook["timeoutSeconds"] <= 5
+
+
+def test_default_install_contains_no_pool():
+    kinds = {body["kind"] for body in load_manifests("manager", "rbac", "pool", "webhook", "grpc", "network-policy")}
+    assert not kinds & {"Group", "Node", "NodeClaim"}
+
+
+@pytest.mark.requirement("FAULT-124", "FIELD-7")
+def test_job_network_policy_blocks_ingress_and_link_local_egress():
+    policy = find_manifest("NetworkPolicy", "homelab-autoscaler-jobs", "pool")["spec"]
+    assert policy["podSelector"] == {}
+    assert set(policy["policyTypes"]) == {"Ingress", "Egress"}
+    assert "ingress" not in policy
+    blocks = [peer["ipBlock"] for rule in policy["egress"] for peer in rule.get("to", [])]
+    link_local = {"0.0.0.0/0": "169.254.0.0/16", "::/0": "fe80::/10"}
+    assert {block["cidr"] for block in blocks} == set(link_local), "Jobs must reach machines over IPv4 and IPv6"
+    assert all(link_local[block["cidr"]] in block["except"] for block in blocks)
+
+
+@pytest.mark.requirement("FAULT-125")
+def test_network_policy_allows_grpc_only_from_cluster_autoscaler():
+    policy = find_manifest("NetworkPolicy", MANAGER, "network-policy")["spec"]
+    selector = deployment()["spec"]["selector"]["matchLabels"]
+    assert policy["podSelector"]["matchLabels"].items() <= selector.items()
+    (grpc,) = [rule for rule in policy["ingress"] if rule["ports"][0]["port"] == "grpc"]
+    assert grpc["from"]
+    assert all("cluster-autoscaler" in json.dumps(peer["podSelector"]) for peer in grpc["from"])
+    assert not [rule for rule in policy["ingress"] if {"metrics", "health"} & {port["port"] for port in rule["ports"]}]
+    assert not [flag for flag in container()["args"] if "insecure" in flag or "plaintext" in flag]
+
+
+@pytest.mark.parametrize("role", ["viewer", "operator", "owner", "admin"])
+def test_every_user_role_can_read_every_crd(role):
+    rules = find_manifest("ClusterRole", f"{MANAGER}-{role}", "rbac")["rules"]
+    readable = {
+        f"{resource}.{group}"
+        for rule in rules
+        for group in rule["apiGroups"]
+        for resource in rule["resources"]
+        if {"get", "list", "watch"} <= set(rule["verbs"])
+    }
+    assert readable == CRD_RESOURCES
+
+
+@pytest.mark.requirement("FAULT-128")
+def test_only_manager_and_admin_can_write_slots_schedules_and_status():
+    write_verbs = {"create", "update", "patch", "delete"}
+    slots = {"nodes", "nodes/status", "nodeclaims/status", "groups/status", "nodereclaims/status"}
+    schedules = {"scheduledmachines", "scheduledmachines/status"}
+    writers = {
+        name
+        for name, rule in shipped_rules()
+        if {names.GROUP, SCHEDULES} & set(rule["apiGroups"])
+        and (slots | schedules) & set(rule["resources"])
+        and write_verbs & set(rule["verbs"])
+    }
+    assert writers == {f"{MANAGER}-pools", f"{MANAGER}-admin"}

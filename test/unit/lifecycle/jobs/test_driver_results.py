@@ -1,0 +1,65 @@
+"""How the operator interprets the exit code and message of a power driver.
+
+Complete scenarios are in test/faults/power/test_driver_jobs.py.
+"""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.request import Action, DriverStep
+
+NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
+
+
+@pytest.mark.parametrize(
+    ("code", "idle", "nobody"),
+    [
+        (ExitCode.DONE, False, False),
+        (ExitCode.SETTING, True, False),
+        (ExitCode.CREDENTIALS, True, False),
+        (ExitCode.CONNECTION, True, False),
+        (ExitCode.REJECTED, True, False),
+        (ExitCode.UNCONFIRMED, False, False),
+        (ExitCode.UNREACHABLE, True, True),
+        (137, False, False),
+    ],
+)
+def test_exit_code_shows_whether_command_was_sent(code, idle, nobody):
+    end = DriverExit(int(code), "")
+    assert (end.sent_nothing, end.unreachable) == (idle, nobody)
+
+
+def test_only_confirmed_result_reports_power_state():
+    assert DriverExit(0, "on: redfish: went on, as its device says").reported_power is Action.ON
+    assert DriverExit(0, "done: wakeOnLan: was told to go on").reported_power is None
+    assert DriverExit(14, "on: something").reported_power is None
+
+
+def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():
+    opened = ShutdownRecord().started(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
+    ended = opened.ended(NOW, never_ran=True, unreachable=True, last_error="nobody there: ssh")
+    assert ended.start_times == ()
+    kept = ShutdownRecord.parse(ended.serialize())
+    assert kept == ended
+    assert "found nobody (nobody there: ssh)" in wording.describe_unconfirmed_shutdown(kept)
+    again = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "claim")
+    assert (again.unreachable, again.last_error) == (True, "nobody there: ssh")
+    other = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "another")
+    assert (other.unreachable, other.last_error, len(other.start_times)) == (False, "", 1)
+
+
+@pytest.mark.parametrize(
+    ("settings", "address"),
+    [
+        ({"address": "https://10.0.0.21", "secretName": "bmc"}, "https://10.0.0.21"),
+        ({"host": "rack-1"}, "rack-1"),
+        ({"broker": "mqtts://10.0.0.5", "commandTopic": "x"}, ""),
+    ],
+)
+def test_device_address_comes_from_address_or_host_setting(settings, address):
+    assert DriverStep("any", settings).address == address

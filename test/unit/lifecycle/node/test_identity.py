@@ -1,0 +1,266 @@
+"""Identifying the machine behind a Node by the system UUID and machine ID that its kubelet reports."""
+
+import json
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_autoscaler.lifecycle.node.identity import (
+    DuplicateIdTracker,
+    IdentityCheck,
+    MachineIdentifier,
+    MachineIdentity,
+    recorded_identity,
+    reported_identity,
+)
+
+UUID, OTHER = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
+SWAPPED = "44454C4C-4200-1035-8052-B4C04F5A3132"
+ID, OTHER_ID = "b5c1e6a2f0d94c6e8a7b3c2d1e0f9a8b", "00c1e6a2f0d94c6e8a7b3c2d1e0f9a8c"
+
+
+def node(name, uuid=UUID, machine=ID, ready="True"):
+    conditions = [] if ready is None else [{"type": "Ready", "status": ready}]
+    reported = {"systemUUID": uuid, "machineID": machine, "kernelVersion": "6.1"}
+    return CoreNode.from_json({"metadata": {"name": name}, "status": {"conditions": conditions, "nodeInfo": reported}})
+
+
+@pytest.fixture
+def slot(make_slot):
+    def make(name, uuid=None, machine=None):
+        annotations = {}
+        if uuid is not None:
+            annotations[names.ANNOTATION_MACHINE] = reported_identity(node("any", uuid, machine)).serialize()
+        return make_slot(name, kubernetesNodeName=f"node-{name}", annotations=annotations)
+
+    return make
+
+
+@pytest.mark.parametrize(
+    "spelt", [UUID, UUID.lower(), UUID.replace("-", ""), f" {UUID}\n", f"{{{UUID}}}", SWAPPED, SWAPPED.lower()]
+)
+def test_identity_ignores_uuid_formatting_and_byte_order(spelt):
+    assert reported_identity(node("a", spelt)) == reported_identity(node("a"))
+
+
+def test_different_uuids_give_different_identities():
+    reported = {reported_identity(node("a", value)).system_uuid for value in (UUID, OTHER, UUID[:-1] + "0", UUID[::-1])}
+    assert len(reported) == 4
+
+
+@pytest.mark.parametrize(
+    "nobody",
+    [
+        "",
+        " ",
+        "0",
+        "00000000-0000-0000-0000-000000000000",
+        "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF",
+        "11111111111111111111111111111111",
+        "03000200-0400-0500-0006-000700080009",
+        "00020003-0004-0005-0006-000700080009",
+        "uninitialized",
+        "Not Specified",
+        "\x00\x01",
+    ],
+)
+def test_placeholder_values_give_empty_identity(nobody):
+    assert reported_identity(node("a", nobody, nobody)) == MachineIdentity()
+    assert reported_identity(node("a", nobody)).pair == ""
+
+
+@pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUUID": 7}', '{"systemUUID": ["a"]}', "\x00"])
+def test_invalid_annotation_gives_empty_identity(make_slot, text):
+    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: text})) == MachineIdentity()
+
+
+def test_identity_round_trips_through_annotation(make_slot):
+    reported = reported_identity(node("a"))
+    assert json.loads(reported.serialize()).keys() == {"systemUUID", "machineID"}
+    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: reported.serialize()})) == reported
+
+
+@pytest.mark.parametrize("theirs", ["absent", "Unknown", None])
+def test_node_with_identity_of_another_slot_is_wrong_machine(slot, theirs):
+    a, b = slot("a", OTHER, OTHER_ID), slot("b", UUID, ID)
+    nodes = [node("node-a")] + ([] if theirs == "absent" else [node("node-b", ready=theirs)])
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert "slot pool/b" in found.wrong_machine
+    assert "node-b" in found.wrong_machine
+    assert not found.shared_ids
+
+
+@pytest.mark.parametrize(
+    ("uuid", "machine"), [(UUID, OTHER_ID), (OTHER, ID), ("", ID), (UUID, ""), ("0" * 32, ID), (OTHER, OTHER_ID)]
+)
+def test_partial_match_or_new_identity_is_not_wrong_machine(slot, uuid, machine):
+    a, b = slot("a"), slot("b", UUID, ID)
+    assert MachineIdentifier.from_lists([a, b], []).check(a, node("node-a", uuid, machine)).wrong_machine == ""
+
+
+@pytest.mark.parametrize("ready", ["True", "False"])
+def test_match_is_only_suspicious_while_other_slots_node_is_alive(slot, ready):
+    a, b = slot("a"), slot("b", UUID, ID)
+    nodes = [node("node-a"), node("node-b", ready=ready)]
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine == ""
+    assert "slot pool/b" in found.unconfirmed
+
+
+def test_old_board_of_another_slot_can_be_reused(slot):
+    a, b = slot("a"), slot("b", UUID, ID)
+    nodes = [node("node-a"), node("node-b", OTHER, OTHER_ID)]
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert (found.wrong_machine, found.unconfirmed) == ("", "")
+
+
+def test_identity_on_two_ready_nodes_is_reported_as_shared(slot):
+    a, b = slot("a"), slot("b", UUID, ID)
+    nodes = [node("node-a"), node("somewhere")]
+    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine == ""
+    assert "systemUUID" in found.shared_ids
+    assert "machineID" in found.shared_ids
+    assert (
+        MachineIdentifier.from_lists([a, b], [nodes[0], node("c", OTHER, ID, "Unknown")]).check(a, nodes[0]).shared_ids
+        == ""
+    )
+
+
+def test_identity_recorded_by_two_slots_identifies_neither(slot):
+    slots = [slot("a", UUID, ID), slot("b", UUID, ID), slot("c")]
+    for entry in slots:
+        assert MachineIdentifier.from_lists(slots, []).check(entry, node(f"node-{entry.name}")).wrong_machine == ""
+
+
+def test_missing_node_is_not_wrong_machine(slot):
+    assert MachineIdentifier.from_lists([slot("a", UUID, ID)], []).check(slot("b"), None).wrong_machine == ""
+
+
+def test_other_slot_is_requeued_only_when_duplicate_appears_or_disappears():
+    present = {}
+    machines = MachineIdentifier(
+        lambda _: [], lambda reported: [n for n in present.values() if reported.endswith(ID)], present.get
+    )
+    duplicates = DuplicateIdTracker(machines, lambda _: [])
+
+    def update_node(name, ready="True"):
+        present[name] = node(name, OTHER, ID, ready)
+        return duplicates.affected_nodes(present[name])
+
+    def delete_node(name):
+        return duplicates.affected_nodes(present.pop(name))
+
+    assert update_node("a") == set()
+    assert update_node("a") == set(), "an unchanged Node affects no other slot"
+    assert update_node("b") == {"a"}
+    assert update_node("b") == set()
+    assert update_node("c") == set(), "both are already known duplicates"
+    assert delete_node("c") == set()
+    assert update_node("b", "Unknown") == {"a"}
+    assert update_node("b") == {"a"}
+    assert delete_node("b") == {"a"}
+    assert delete_node("a") == set()
+
+
+def test_swapped_machines_are_both_reported(slot):
+    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
+    nodes = [node("node-a", OTHER, OTHER_ID), node("node-b", UUID, ID)]
+    machines = MachineIdentifier.from_lists(slots, nodes)
+    assert "is answered for by the machine of slot pool/a" in machines.check(slots[0], nodes[0]).wrong_machine
+    assert "is answered for by the machine of slot pool/b" in machines.check(slots[1], nodes[1]).wrong_machine
+
+
+def test_match_is_ignored_if_other_slot_has_new_unknown_machine(slot):
+    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
+    nodes = [node("node-a", "9" * 8 + UUID[8:], "7" * 31 + "8"), node("node-b", UUID, ID)]
+    assert MachineIdentifier.from_lists(slots, nodes).check(slots[1], nodes[1]).wrong_machine == ""
+
+
+def test_cloned_machines_do_not_requeue_each_other(slot):
+    slots = [slot(name, UUID, ID) for name in ("a", "b", "c")]
+    nodes = [node(f"node-{name}", UUID, ID) for name in ("a", "b", "c")]
+    duplicates = DuplicateIdTracker(
+        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    )
+    assert duplicates.affected_nodes(nodes[0]) == set()
+
+
+def test_node_with_identity_of_another_slot_requeues_that_slot(slot):
+    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
+    nodes = [node("node-b", UUID, ID)]
+    duplicates = DuplicateIdTracker(
+        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    )
+    assert duplicates.affected_nodes(nodes[0]) == {"node-a"}
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "uuid", "machine", "shared", "copied"),
+    [
+        ("True", "True", OTHER, ID, True, True),
+        ("True", "True", UUID, OTHER_ID, True, False),
+        ("True", "False", UUID, ID, False, False),
+        ("True", "Unknown", UUID, ID, False, False),
+        ("True", None, UUID, ID, False, False),
+        ("False", "True", UUID, ID, False, False),
+    ],
+)
+def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, machine, shared, copied):
+    nodes = [node("node-a", ready=own), node("other", uuid, machine, other)]
+    found = MachineIdentifier.from_lists([], nodes).check(slot("a"), nodes[0])
+    assert (bool(found.shared_ids), found.machine_id_shared) == (shared, copied)
+
+
+@pytest.mark.parametrize(
+    ("own", "others", "elsewhere"),
+    [
+        (None, [node("x")], "x"),
+        (node("node-a", ready="Unknown"), [node("x")], "x"),
+        (node("node-a", ready="False"), [node("x")], ""),
+        (None, [node("x", ready="Unknown")], ""),
+        (None, [node("x", ready="False")], ""),
+        (None, [node("x"), node("y", ready="Unknown")], "x"),
+        (None, [node("x"), node("y")], ""),
+        (None, [node("x", UUID, OTHER_ID)], ""),
+        (None, [node("x"), node("y", OTHER, ID)], "x"),
+    ],
+)
+def test_machine_is_found_under_another_name_only_on_a_single_ready_node(slot, own, others, elsewhere):
+    a = slot("a", UUID, ID)
+    assert MachineIdentifier.from_lists([a], others).check(a, own) == IdentityCheck(other_node_name=elsewhere)
+
+
+@pytest.mark.parametrize(("theirs", "state"), [([], "is not there"), ([node("node-b", ready="Unknown")], "is silent")])
+def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, theirs, state):
+    slots, own = [slot("a"), slot("b", UUID, ID)], node("node-a")
+    assert (
+        MachineIdentifier.from_lists(slots, theirs)
+        .check(slots[0], own)
+        .wrong_machine.endswith(f"whose own node node-b {state}")
+    )
+
+
+@pytest.mark.parametrize(("others", "affected"), [(["x"], {"x"}), (["x", "y"], set())])
+def test_change_of_a_node_affects_the_single_node_that_has_its_slots_machine(slot, others, affected):
+    a = slot("a", UUID, ID)
+    nodes = [node("node-a", OTHER, OTHER_ID), *map(node, others)]
+    duplicates = DuplicateIdTracker(
+        MachineIdentifier.from_lists([a], nodes), lambda name: [a] if name == "node-a" else []
+    )
+    assert duplicates.affected_nodes(nodes[0]) == affected
+    assert duplicates.affected_nodes(nodes[0]) == set()
+
+
+def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
+    assert reported_identity(node("a", UUID, UUID)) == MachineIdentity(
+        "44454c4c420010358052b4c04f5a3132", "4c4c4544004235108052b4c04f5a3132"
+    )
+    assert reported_identity(node("a", "01", "ab" * 100)) == MachineIdentity("01", "ab" * 64)
+
+
+def test_manually_written_record_is_normalized(make_slot):
+    text = json.dumps({"systemUUID": UUID, "machineID": ID.upper()})
+    found = recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: text}))
+    assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", ID)

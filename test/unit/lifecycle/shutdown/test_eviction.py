@@ -1,0 +1,110 @@
+"""Step-wise pod eviction, and how pods that block a drain are reported."""
+
+from datetime import timedelta
+
+import pytest
+
+from homelab_api.core import Pod
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Drain
+from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
+from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
+from homelab_autoscaler.runtime.testing import FakeClock
+
+
+class PodList:
+    def __init__(self, items):
+        self.items = items
+
+
+class FakeEvictionClient:
+    """A fake client with the pods of one Node. Evictions take time and can be denied."""
+
+    def __init__(self, clock, pods, *, refused=(), seconds=0.0):
+        self.clock = clock
+        self.pods = {name: Pod.from_json({"metadata": {"name": name, "namespace": "ns"}}) for name in pods}
+        self.errors = dict(refused)
+        self.seconds = seconds
+        self.eviction_attempts = []
+
+    def list(self, kind, **_):
+        return PodList(list(self.pods.values()))
+
+    def evict(self, pod):
+        self.clock.step(self.seconds)
+        self.eviction_attempts.append(pod.name)
+        error = self.errors.get(pod.name)
+        if error is not None:
+            raise error
+        del self.pods[pod.name]
+
+
+PDB_DENIAL = TooManyRequestsError("the budget allows none", status=429)
+
+
+@pytest.fixture
+def clock():
+    return FakeClock()
+
+
+def run_drain(cluster, clock, make, *, limit=timedelta(minutes=5), steps=1):
+    drainer, began, progress = PodEvictor(cluster, clock, 1.0), clock.now(), None
+    for _ in range(steps):
+        progress = drainer.step(make.node(), began, Drain(timeout=limit, force=True))
+        if progress.done:
+            break
+        clock.step(1.0)
+    return progress
+
+
+def test_pods_blocked_by_pdb_do_not_starve_other_evictions(clock, make):
+    """Each eviction takes half a step, so with a fixed order the last pod would never be tried."""
+    blocked = {f"a{number}": PDB_DENIAL for number in range(6)}
+    cluster = FakeEvictionClient(clock, [*blocked, "z"], refused=blocked, seconds=0.5)
+    run_drain(cluster, clock, make, steps=12)
+    assert "z" in cluster.eviction_attempts
+    assert sorted(cluster.pods) == sorted(blocked)
+
+
+def test_progress_lists_only_blocked_pods_in_sorted_order(clock, make):
+    cluster = FakeEvictionClient(clock, "abcd", refused={"d": PDB_DENIAL, "b": InternalServerError("boom", status=500)})
+    progress = run_drain(cluster, clock, make, steps=3)
+    assert progress.blocking_pods == (
+        "ns/b: its eviction failed: boom",
+        "ns/d: a disruption budget does not allow its eviction yet",
+    )
+
+
+def test_already_deleted_pod_does_not_block_drain(clock, make):
+    cluster = FakeEvictionClient(clock, ["a"], refused={"a": NotFoundError("gone", status=404)})
+    assert run_drain(cluster, clock, make).blocking_pods == ()
+
+
+def test_throttling_is_not_reported_as_pdb(clock, make):
+    cluster = FakeEvictionClient(clock, ["a"], refused={"a": TooManyRequestsError("try again later", status=429)})
+    assert run_drain(cluster, clock, make).blocking_pods == ("ns/a: its eviction failed: try again later",)
+
+
+FORBIDDEN = ForbiddenError("not for a manager", status=403)
+
+
+@pytest.mark.requirement("FIELD-165")
+@pytest.mark.parametrize(
+    ("refused", "leaving", "barred"),
+    [
+        ({"a": FORBIDDEN, "b": FORBIDDEN}, "", True),
+        ({"a": FORBIDDEN}, "b", True),
+        ({"a": FORBIDDEN, "b": PDB_DENIAL}, "", False),
+        ({"a": FORBIDDEN}, "", False),
+        ({"a": PDB_DENIAL, "b": PDB_DENIAL}, "", False),
+        ({}, "ab", False),
+    ],
+)
+def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, make, refused, leaving, barred):
+    cluster = FakeEvictionClient(clock, "ab", refused=refused)
+    for name in leaving:
+        metadata = {"name": name, "namespace": "ns", "deletionTimestamp": format_time(clock.now())}
+        cluster.pods[name] = Pod.from_json({"metadata": metadata})
+    progress = PodEvictor(cluster, clock, 1.0).step(make.node(), clock.now(), Drain(timeout=timedelta(minutes=5)))
+    assert progress.all_denied is barred

@@ -1,0 +1,229 @@
+"""Repair of operator-owned slot annotations that are missing or corrupt."""
+
+import json
+from datetime import timedelta
+
+import pytest
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, invalid_abandon_condition, shutdown_sequence
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+
+GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
+
+
+@pytest.fixture
+def make_snapshot(make):
+    def scope(annotations, *claims, jobs=()):
+        return make.snapshot(*claims, slot=make.slot(metadata={"annotations": annotations}), jobs=jobs)
+
+    return scope
+
+
+@pytest.fixture
+def make_shutdown_job(make):
+    def job(number, created=-60, *, owner="uid-c", end=None):
+        return make.job("shutdown", end, name=f"worker-01-shutdown-{number}", owner=owner, created=created)
+
+    return job
+
+
+def repaired_values(found):
+    return {repair.key: repair.value for repair in found}
+
+
+@pytest.mark.parametrize("text", [None, *GARBAGE, "2"])
+def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
+    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"}
+    if text is not None:
+        annotations[names.ANNOTATION_SHUTDOWN_SEQ] = text
+    found = find_repairs(
+        make_snapshot(annotations, jobs=(make_shutdown_job(3), make_shutdown_job(7, end="Complete"))), settings
+    )
+    assert repaired_values(found) == {names.ANNOTATION_SHUTDOWN_SEQ: "7"}
+    assert found[0].message.isprintable()
+    assert len(found[0].message) < 300
+
+
+@pytest.mark.parametrize("text", GARBAGE)
+def test_invalid_sequence_number_resets_to_zero_without_jobs(make_snapshot, settings, text):
+    scope = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQ: text})
+    assert repaired_values(find_repairs(scope, settings)) == {names.ANNOTATION_SHUTDOWN_SEQ: "0"}
+    assert shutdown_sequence(scope.slot) == 0
+
+
+def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, settings):
+    jobs = (make.job("shutdown", name="other-shutdown-9"), make.job("shutdown", name="worker-01-shutdown-x"))
+    assert find_repairs(make_snapshot({}, jobs=jobs), settings) == []
+
+
+@pytest.mark.parametrize(
+    "marks",
+    [
+        {},
+        {names.ANNOTATION_SHUTDOWN_SEQ: "7", names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQ: "12", names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
+        {names.ANNOTATION_SHUTDOWN_LEDGER: ShutdownRecord().serialize()},
+        {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
+    ],
+)
+def test_valid_annotations_are_not_repaired(make_snapshot, settings, marks):
+    assert find_repairs(make_snapshot(marks), settings) == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "[]",
+        "null",
+        "{",
+        "[" * 100_000,
+        '{"attempts":-7}',
+        '{"attempts":"many"}',
+        '{"attempts":' + "9" * 5000 + "}",
+        '{"releases":[null,7]}',
+        '{"releases":{"a":1}}',
+        '{"lastAttemptAt":"soon"}',
+        '{"drainSince":"9999-12-31T23:59:59Z"}',
+        '{"jobName":7}',
+    ],
+    ids=lambda text: text[:24],
+)
+def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdown_job, settings, make, text):
+    jobs = (
+        make_shutdown_job(1, -500, owner="uid-worker-01", end="Failed"),
+        make_shutdown_job(2, -300, owner="uid-worker-01", end="Failed"),
+        make_shutdown_job(3, -100, owner="uid-worker-01"),
+    )
+    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: text, names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
+    record = ShutdownRecord.parse(found.value)
+    assert len(record.start_times) == 3
+    assert record.job_name == "worker-01-shutdown-3"
+    assert record.in_progress
+    assert found.message.isprintable()
+
+
+def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapshot, make_shutdown_job, settings):
+    number = {names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    (found,) = find_repairs(make_snapshot(number, jobs=(make_shutdown_job(3, -100, owner="uid-worker-01"),)), settings)
+    record = ShutdownRecord.parse(found.value)
+    assert (record.job_name, record.counted_job, record.in_progress) == ("worker-01-shutdown-3",) * 2 + (True,)
+    assert "is missing" in found.message
+    found = find_repairs(make_snapshot({}, jobs=(make_shutdown_job(3, -100),)), settings)
+    assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQ] == "3"
+    assert (
+        ShutdownRecord.parse(repaired_values(found)[names.ANNOTATION_SHUTDOWN_LEDGER]).job_name
+        == "worker-01-shutdown-3"
+    )
+
+
+@pytest.mark.parametrize("jobs", [(), (2,)])
+def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutdown_job, settings, jobs):
+    scope = make_snapshot(
+        {names.ANNOTATION_SHUTDOWN_SEQ: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in jobs]
+    )
+    (found,) = find_repairs(scope, settings)
+    assert ShutdownRecord.parse(found.value).ended_at == scope.now.replace(microsecond=0)
+
+
+def test_rebuilt_record_of_finished_job_is_closed(make_snapshot, make_shutdown_job, settings):
+    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "gone", names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    (found,) = find_repairs(make_snapshot(annotations, jobs=(make_shutdown_job(3, -100, end="Complete"),)), settings)
+    assert not json.loads(found.value).get("open", False)
+
+
+@pytest.mark.parametrize("text", ["", "tomorrow", "2031-01-01", "9999-12-31T23:59:59Z", "far"])
+def test_invalid_return_grace_period_restarts_now(make_snapshot, settings, make, text):
+    text = (make.at(0) + timedelta(days=400)).isoformat() if text == "far" else text
+    (found,) = find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings)
+    assert found.value.startswith((make.at(0) + timedelta(seconds=600)).strftime("%Y-%m-%dT%H:%M:%S"))
+
+
+@pytest.mark.parametrize("ahead", [-86400 * 400, -1, 0, 600, 86400])
+def test_return_grace_period_ending_within_one_day_is_kept(make_snapshot, settings, make, ahead):
+    text = (make.at(0) + timedelta(seconds=ahead)).isoformat()
+    assert find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings) == []
+
+
+@pytest.mark.parametrize(("text", "heard"), [("yes", False), ("", False), ("uid-worker-01", True), ("uid-c", True)])
+def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, text, heard):
+    scope = make_snapshot({names.ANNOTATION_ABANDON: text}, make.claim("c"))
+    found = invalid_abandon_condition(scope)
+    assert (found is None) is heard
+    if found is not None:
+        assert scope.slot.uid in found.message
+
+
+def rebuilt_record(scope_with, settings, number, *jobs):
+    annotations = {names.ANNOTATION_SHUTDOWN_SEQ: str(number)}
+    found = repaired_values(find_repairs(scope_with(annotations, jobs=jobs), settings))
+    return ShutdownRecord.parse(found[names.ANNOTATION_SHUTDOWN_LEDGER])
+
+
+def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snapshot, make_shutdown_job, settings, make):
+    jobs = [
+        make_shutdown_job(5, 1),
+        make_shutdown_job(4, 0, end="Failed"),
+        make_shutdown_job(3, -20, owner="uid-worker-01", end="Failed"),
+        make_shutdown_job(2, -3600, owner="uid-worker-01", end="Failed"),
+        make_shutdown_job(1, -3601, owner="uid-worker-01", end="Failed"),
+    ]
+    assert rebuilt_record(make_snapshot, settings, 5, *jobs) == ShutdownRecord(
+        start_times=(make.at(-20), make.at(0)),
+        attempts=3,
+        last_attempt_at=make.at(-20),
+        counted_job="worker-01-shutdown-3",
+        job_name="worker-01-shutdown-5",
+        claim_uid="uid-c",
+        in_progress=True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("number", "end", "ended"),
+    [
+        (3, "Complete", -50),
+        (3, "Failed", -50),
+        (3, None, None),
+        (2, "Failed", -50),
+        (4, "Complete", 0),
+        (4, None, None),
+    ],
+)
+def test_rebuilt_record_ends_with_last_job_or_now_if_later_job_is_gone(
+    make_snapshot, settings, make, number, end, ended
+):
+    job = make.job("shutdown", end, name="worker-01-shutdown-3", created=-100, ended=-50)
+    assert rebuilt_record(make_snapshot, settings, number, job).ended_at == (None if ended is None else make.at(ended))
+
+
+def test_rebuilt_record_names_newest_job_regardless_of_name_order(make_snapshot, make_shutdown_job, settings):
+    jobs = make_shutdown_job(9, -100, end="Failed"), make_shutdown_job(10, -50)
+    assert rebuilt_record(make_snapshot, settings, 10, *jobs).job_name == "worker-01-shutdown-10"
+
+
+def test_rebuilt_record_of_first_shutdown_without_job_ends_now(make_snapshot, settings, make):
+    assert rebuilt_record(make_snapshot, settings, 1) == ShutdownRecord(ended_at=make.now)
+
+
+@pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
+def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
+    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
+    assert shutdown_sequence(make_snapshot(annotations).slot) == number
+    found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
+    assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQ: "0"})
+
+
+@pytest.mark.parametrize(("text", "quoted"), [(None, "is missing:"), ("oops", 'says "oops":')])
+def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted):
+    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_LEDGER], text) if text else {}
+    found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
+    assert [quoted in repair.message for repair in found] == [True, True]
+
+
+def test_unknown_uid_in_the_abandon_annotation_of_a_claim_is_reported(make_snapshot, make):
+    found = invalid_abandon_condition(make_snapshot({}, make.claim("c", annotations={names.ANNOTATION_ABANDON: "yes"})))
+    assert (found.type, found.status, found.reason) == ("AnnotationUnreadable", "True", "AbandonNamesNobody")
+    assert "write uid-c" in found.message

@@ -1,0 +1,83 @@
+"""In dry-run mode, the API client blocks every write that could affect a machine."""
+
+import json
+
+import pytest
+
+from homelab_api.core import ConfigMap, CoreNode, Job, Pod, Secret
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
+from homelab_autoscaler.runtime import Client, ClientConfig, ForbiddenError, JsonPatch, MergePatch, SystemClock
+from homelab_autoscaler.runtime.client import Reply
+
+RESPONSE_BODY = {
+    "metadata": {"name": "x", "namespace": "lab", "uid": "u"},
+    "spec": {
+        "kubernetesNodeName": "x",
+        "startupPodSpec": {"image": "a"},
+        "shutdownPodSpec": {"image": "a"},
+        "slotRef": {"name": "x"},
+        "call": "Manual",
+        "group": "pool",
+    },
+    "items": [],
+}
+
+
+class RecordingTransport:
+    """A transport that records requests and always returns one body that is valid for every kind."""
+
+    def __init__(self):
+        self.sent = []
+
+    def request(self, method, target, **_):
+        self.sent.append((method, target.partition("?")[0]))
+        return Reply(200, {}, json.dumps(RESPONSE_BODY).encode())
+
+
+@pytest.fixture
+def transport():
+    return RecordingTransport()
+
+
+@pytest.fixture
+def client(transport):
+    made = Client(ClientConfig(host="http://nowhere"), SystemClock(), transport=transport)
+    made.before_request(enforce_dry_run)
+    return made
+
+
+POD = Pod.from_json({"metadata": {"name": "x", "namespace": "lab", "uid": "u"}})
+BLOCKED_REQUESTS = {
+    "a Job is created": lambda client: client.create_json(Job, {"metadata": {"name": "x"}}, "lab"),
+    "a Job is unsuspended": lambda client: client.patch(Job, "x", "lab", JsonPatch([])),
+    "a Job is deleted": lambda client: client.delete(Job, "x", "lab"),
+    "a node is cordoned": lambda client: client.patch(CoreNode, "x", None, MergePatch({"spec": {}})),
+    "Node status is patched": lambda client: client.patch(CoreNode, "x", None, MergePatch({}), subresource="status"),
+    "a Node is deleted": lambda client: client.delete(CoreNode, "x"),
+    "a pod is evicted": lambda client: client.evict(POD),
+    "a pod is deleted": lambda client: client.delete(Pod, "x", "lab"),
+    "agent config is created": lambda client: client.create(ConfigMap.from_json({"metadata": {"name": "x"}})),
+}
+ALLOWED_REQUESTS = {
+    "slot status is patched": lambda client: client.patch(Node, "x", "lab", MergePatch({}), subresource="status"),
+    "a claim is made": lambda client: client.create_json(NodeClaim, {"metadata": {"name": "x"}}, "lab"),
+    "pool status is patched": lambda client: client.patch(Group, "x", "lab", MergePatch({}), subresource="status"),
+    "its certificate": lambda client: client.patch(Secret, "x", "lab", MergePatch({})),
+    "its pod is labelled": lambda client: client.patch(Pod, "x", "lab", MergePatch({})),
+    "nodes are read": lambda client: client.list(CoreNode),
+}
+
+
+@pytest.mark.requirement("FREEZE-13")
+@pytest.mark.parametrize("ask", BLOCKED_REQUESTS.values(), ids=BLOCKED_REQUESTS)
+def test_request_that_affects_machine_is_not_sent(client, transport, ask):
+    with pytest.raises(ForbiddenError, match=r"only watches \(--observe\)"):
+        ask(client)
+    assert transport.sent == []
+
+
+@pytest.mark.parametrize("ask", ALLOWED_REQUESTS.values(), ids=ALLOWED_REQUESTS)
+def test_reads_status_writes_and_housekeeping_are_sent(client, transport, ask):
+    ask(client)
+    assert len(transport.sent) == 1

@@ -1,0 +1,183 @@
+"""Power status messages. A machine is called off only after a confirmed shutdown."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.cli.output.status_table import ON, powered_on_machines
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.phase.decision_table import RULES
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+ROOT = Path(__file__).resolve().parents[3]
+ENDED = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
+GONE = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
+POWER_UNKNOWN_CONDITIONS = [{"type": "PowerUnknown", "status": "True"}]
+
+
+def make_snapshot(
+    make, ready=None, pulse=Heartbeat.UNKNOWN, *, claim=None, jobs=(), powered_on_at=None, last=None, doubt=False
+):
+    """Return a snapshot whose Node has the given Ready status. None means no Node, "" means no Ready condition."""
+    node = None if ready is None else make.node(ready)
+    if ready == "":
+        node.status.conditions.clear()
+    claims = []
+    if claim:
+        power_request = {"powerRequestedAt": make.at(powered_on_at).isoformat()} if powered_on_at is not None else {}
+        claims = [make.claim(phase=claim, committed=True, **power_request)]
+    status = {"lastClaim": last, "conditions": POWER_UNKNOWN_CONDITIONS if doubt else []}
+    slot = Node.from_json({**make.slot().to_json(), "status": status})
+    return make.snapshot(*claims, node=node, pulse=pulse, jobs=jobs, slot=slot)
+
+
+@pytest.mark.parametrize(
+    ("known", "facts"),
+    [
+        (KnownPower.ON, {"ready": "True"}),
+        (KnownPower.ON, {"ready": "True", "last": ENDED}),
+        (KnownPower.NOT_READY, {"ready": "False"}),
+        (KnownPower.NOT_READY, {"ready": "False", "pulse": Heartbeat.ALIVE, "last": ENDED}),
+        (KnownPower.NOT_READY, {"ready": "False", "pulse": Heartbeat.NOT_FOUND}),
+        (KnownPower.NOT_READY, {"ready": "Unknown", "pulse": Heartbeat.ALIVE, "last": ENDED}),
+        (KnownPower.NOT_READY, {"ready": "", "pulse": Heartbeat.ALIVE}),
+        (KnownPower.SILENT, {"ready": "False", "pulse": Heartbeat.STOPPED}),
+        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED}),
+        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": GONE}),
+        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": ENDED, "doubt": True}),
+        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "claim": "ready", "last": ENDED}),
+        (KnownPower.SILENT, {"ready": "", "pulse": Heartbeat.STOPPED}),
+        (KnownPower.OFF, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": ENDED}),
+        (KnownPower.OFF, {"last": ENDED, "pulse": Heartbeat.NOT_FOUND}),
+        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND}),
+        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND, "claim": "booting", "last": ENDED}),
+        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND, "last": GONE}),
+        (KnownPower.UNKNOWN, {"ready": ""}),
+        (KnownPower.OFF, {"ready": "False", "pulse": Heartbeat.STOPPED, "last": ENDED}),
+        (KnownPower.NO_NODE, {"last": {**ENDED, "reason": "Abandoned"}}),
+        (KnownPower.NO_NODE, {"claim": "failed", "last": ENDED}),
+    ],
+)
+def test_power_status_follows_node_heartbeat_and_last_claim(make, known, facts):
+    assert wording.power_from_snapshot(make_snapshot(make, **facts)) is known
+
+
+@pytest.mark.parametrize(("woken", "known"), [(-10, KnownPower.OFF), (10, KnownPower.SILENT)])
+def test_shutdown_before_last_startup_does_not_prove_power_off(make, woken, known):
+    jobs = [make.job("shutdown", "Complete", ended=0)]
+    found = make_snapshot(make, "Unknown", Heartbeat.STOPPED, claim="failed", jobs=jobs, powered_on_at=woken)
+    assert wording.power_from_snapshot(found) is known
+
+
+@pytest.mark.requirement("FIELD-52")
+@pytest.mark.parametrize("ready", ["True", "False"])
+@pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
+@pytest.mark.parametrize("pulse", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])
+def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, claim, pulse):
+    found = make_snapshot(make, ready, pulse, claim=claim, last=ENDED)
+    messages = [f"{entry.reason} {entry.message}" for entry in conditions.node_conditions(found)]
+    messages.append(wording.describe_power(found))
+    for text in messages:
+        assert not re.search(r"\b(off|gone|silent)\b", text, re.IGNORECASE), text
+    slot = Node.from_json({**found.slot.to_json(), "status": {"phase": "off", "powerState": "off"}})
+    seen = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claim_kinds)
+    [view] = summarize_slots(seen)
+    assert view.power in {KnownPower.ON, KnownPower.NOT_READY}
+    assert [machine.power for machine in powered_on_machines(seen)] == [ON]
+
+
+def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
+    node = make.node("False", "KubeletNotReady")
+    messages = {"message": "no network\x1b[31m"}
+    node.status.conditions[0] = node.status.conditions[0].model_copy(update=messages)
+    ready = make.snapshot(make.claim(phase="ready", committed=True), node=node)
+    boots = make.snapshot(make.claim(phase="booting", committed=True), node=node)
+    assert wording.describe_power(ready) == "on, not usable: KubeletNotReady: no network [31m"
+    assert wording.describe_power(boots) == "on, not usable: KubeletNotReady"
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "kept"),
+    [
+        ("seen active 3m1s ago", "seen active 59.123s ago", True),
+        ("seen active 3m1s ago", "seen active 1h0m3.5s ago", True),
+        ("disk 93% full", "disk 94% full", True),
+        ("no network", "no disk", False),
+        ("", "no disk", False),
+    ],
+)
+def test_message_is_kept_when_only_numbers_change(before, after, kept):
+    assert wording.stable_message(after, before) == (before if kept else after)
+
+
+def test_docs_list_every_power_status():
+    page = (ROOT / "docs" / "power-words.md").read_text(encoding="utf-8")
+    for known in KnownPower:
+        assert f"| {known.value} | `{wording.POWER_REASONS[known]}` |" in page
+    for reasons in ("Observed", "KubeletAlive"):
+        text = (ROOT / "docs" / "reasons" / f"{reasons}.md").read_text(encoding="utf-8")
+        assert all(f"`{reason}`" in text for reason in wording.POWER_REASONS.values()), reasons
+
+
+def test_rule_titles_never_call_claimed_machine_off():
+    for row in RULES:
+        if not row.unrequested and not row.reclaimed:
+            assert not re.search(r"\b(off|gone)\b", row.title), row.title
+
+
+@pytest.mark.parametrize(
+    ("facts", "alive", "text"),
+    [
+        (("True",), True, "node node-worker-01 is Ready"),
+        (("False",), True, "on, not usable: KubeletReady"),
+        (
+            ("", Heartbeat.ALIVE),
+            False,
+            "on, not usable: its kubelet renews its Lease, and the node has no Ready condition",
+        ),
+        (
+            ("Unknown", Heartbeat.ALIVE),
+            False,
+            "on, not usable: its kubelet renews its Lease, and no status of it arrives",
+        ),
+        (("Unknown",), False, "node node-worker-01 is silent (KubeletReady): its machine is off, hung or cut off"),
+        (("", Heartbeat.STOPPED), False, "node node-worker-01 is silent: its machine is off, hung or cut off"),
+        (("",), False, "node node-worker-01 is not Ready; whether its kubelet lives is not known yet"),
+        ((), False, "no node node-worker-01 is registered"),
+    ],
+)
+def test_each_node_state_has_its_message(make, facts, alive, text):
+    found = make_snapshot(make, *facts)
+    assert (wording.kubelet_reports_status(found.node), wording.describe_power(found)) == (alive, text)
+
+
+def test_kubelet_reason_and_message_are_truncated(make):
+    node = make.node("False", "r" * 500)
+    node.status.conditions[0] = node.status.conditions[0].model_copy(update={"message": "m" * 500})
+    assert [len(part) for part in wording.describe_not_ready(node).split(": ")] == [128, 256]
+    assert wording.describe_not_ready(make.node("False", "")) == "Ready is False"
+    assert (
+        len(re.search(r"\((.*)\)", wording.describe_power(make.snapshot(node=make.node("Unknown", "r" * 500))))[1])
+        == 128
+    )
+
+
+def test_unconfirmed_shutdown_names_the_cause():
+    assert wording.describe_unconfirmed_shutdown(ShutdownRecord()).startswith("every shutdown Job failed: ")
+    assert wording.describe_unconfirmed_shutdown(ShutdownRecord(unreachable=True, last_error="ssh")).startswith(
+        "its shutdown Job found nobody (ssh): "
+    )
+
+
+@pytest.mark.parametrize(("kind", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
+def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, kind, status):
+    assert wording.last_claim_powered_off(
+        make.slot(status={"lastClaim": ENDED, "conditions": [{"type": kind, "status": status}]})
+    )

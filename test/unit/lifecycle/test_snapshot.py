@@ -1,0 +1,496 @@
+import json
+from dataclasses import replace
+
+import pytest
+from harness.builders import timestamp_at
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.lifecycle.conditions import last_job_failure
+from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
+from homelab_autoscaler.lifecycle.jobs.unsuspend import rejection_reason
+from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
+from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
+from homelab_autoscaler.phase import MachineState, Operation, can_finalize_claim, matching_rule, next_event, state
+
+
+def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
+    job = make.job("startup", suspended=True)
+    snapshot = make.snapshot(make.claim(phase="booting", committed=True), jobs=[job])
+    assert next_event(snapshot.decision_input()) is None
+    assert next_event(snapshot.decision_input(unsuspending=job.uid)) is Operation.START_NODE
+    assert rejection_reason(snapshot, Operation.START_NODE, "uid-worker-01-7f4b9c00", job.uid) == ""
+
+
+@pytest.mark.requirement("CLAIM-143")
+@pytest.mark.parametrize(
+    ("scope_of", "why"),
+    [
+        (lambda m, c, j: m.snapshot(c, jobs=[j], reclaim=m.reclaim()), "owner's hands"),
+        (lambda m, c, j: m.snapshot(c, m.claim("newer", created=0), jobs=[j]), "another claim"),
+        (lambda m, c, j: m.snapshot(m.claim(phase="booting", committed=True, marked=True), jobs=[j]), "does not ask"),
+        (lambda m, c, j: m.snapshot(c, jobs=[j], node=m.node()), "does not ask"),
+        (lambda m, c, j: m.snapshot(c, jobs=[j, m.job("shutdown", name="other")]), "does not ask"),
+        (lambda m, c, j: None, "slot is gone"),
+    ],
+)
+def test_uncached_check_rejects_startup_that_is_no_longer_needed(make, scope_of, why):
+    job, claim = make.job("startup", suspended=True), make.claim(phase="booting", committed=True)
+    assert why in rejection_reason(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job.uid)
+
+
+@pytest.mark.requirement("CLAIM-146", "STATE-34")
+def test_uncached_check_rejects_second_power_on_for_same_claim(make):
+    job = make.job("startup", suspended=True)
+    claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
+    why = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job.uid)
+    assert why == "the machine was asked to start already: one power-on per claim"
+
+
+def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
+    job = make.job("shutdown", owner="uid-slot", suspended=True)
+    snapshot = make.snapshot(make.claim(phase="pending"), node=make.node(), jobs=[job])
+    assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job.uid)
+
+
+@pytest.mark.requirement("CLAIM-147")
+def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
+    job = make.job("shutdown", owner="uid-slot", suspended=True)
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
+    early = make.snapshot(node=make.node(), jobs=[job], slot=slot, at=599)
+    assert "gave the machine back" in rejection_reason(early, Operation.SHUTDOWN_NODE, "", job.uid)
+    assert (
+        rejection_reason(
+            make.snapshot(node=make.node(), jobs=[job], slot=slot, at=600), Operation.SHUTDOWN_NODE, "", job.uid
+        )
+        == ""
+    )
+    claim = make.claim(phase="ready", committed=True, marked=True)
+    withdrawn = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
+    assert rejection_reason(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job.uid) == "", (
+        "a user requested the shutdown"
+    )
+
+
+@pytest.mark.parametrize("text", ["", "soon", "2026-03-04T09:48:15"])
+def test_invalid_return_annotation_gives_no_grace_period(make, text):
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: text}})
+    assert make.snapshot(node=make.node(), slot=slot).return_grace_until is None
+
+
+@pytest.mark.requirement("CLAIM-56")
+def test_shutdown_is_repeated_only_after_two_minute_wait(make):
+    claim = make.claim(phase="ready", committed=True, marked=True)
+    jobs = [make.job("shutdown", "Complete", ended=0)]
+    early = make.snapshot(claim, node=make.node(), jobs=jobs, at=119)
+    late = make.snapshot(claim, node=make.node(), jobs=jobs, at=120)
+    assert (state(early.decision_input()), next_event(early.decision_input())) == (MachineState.SHUTTINGDOWN, None)
+    assert (state(late.decision_input()), next_event(late.decision_input())) == (
+        MachineState.READY,
+        Operation.SHUTDOWN_NODE,
+    )
+
+
+@pytest.mark.parametrize("end", ["Complete", "Failed"])
+def test_shutdown_is_not_repeated_at_once_when_power_off_is_unconfirmed(make, end):
+    claim = make.claim(phase="ready", committed=True, marked=True)
+    for node, pulse in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
+        jobs = [make.job("shutdown", end, ended=0)]
+        snapshot = make.snapshot(claim, node=node, jobs=jobs, pulse=pulse, at=1)
+        assert next_event(snapshot.decision_input()) is None
+    failed = make.snapshot(claim, jobs=[make.job("shutdown", "Failed", ended=0)], pulse=Heartbeat.NOT_FOUND, at=120)
+    assert next_event(failed.decision_input()) is Operation.SHUTDOWN_NODE
+
+
+def test_new_claim_starts_powered_off_machine_without_waiting(make):
+    jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
+    assert (
+        next_event(make.snapshot(make.claim(phase="pending"), jobs=jobs, at=1).decision_input()) is Operation.START_NODE
+    )
+
+
+def test_unclaimed_not_ready_machine_with_heartbeat_is_shut_down(make):
+    snapshot = make.snapshot(node=make.node("False"), pulse=Heartbeat.ALIVE)
+    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
+
+
+@pytest.mark.requirement("CLAIM-57")
+def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
+    claim = make.claim(phase="booting", committed=True, marked=True)
+    snapshot = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
+    assert snapshot.power is PowerState.OFF
+    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
+    assert not can_finalize_claim(snapshot.decision_input())
+
+
+@pytest.mark.requirement("CLAIM-181")
+def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
+    claim = make.claim(phase="booting", committed=True, marked=True)
+    snapshot = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], pulse=Heartbeat.NOT_FOUND)
+    assert can_finalize_claim(snapshot.decision_input())
+
+
+@pytest.mark.requirement("CLAIM-181", "FIELD-104")
+def test_deleted_node_object_does_not_prove_power_off(make):
+    claim = make.claim(phase="ready", committed=True, marked=True)
+    snapshot = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
+    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
+    assert not can_finalize_claim(snapshot.decision_input())
+
+
+@pytest.mark.requirement("CLAIM-179", "STATE-65")
+def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
+    claim = make.claim(phase="ready", committed=True, marked=True)
+    jobs = [make.job("shutdown", "Complete")]
+    assert not can_finalize_claim(
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.UNKNOWN).decision_input()
+    )
+    assert can_finalize_claim(
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.STOPPED).decision_input()
+    )
+
+
+@pytest.mark.requirement("CLAIM-27", "STATE-146")
+def test_two_active_claims_trigger_no_operation_and_no_monitor(make):
+    snapshot = make.snapshot(make.claim(phase="booting"), make.claim("newer", created=0), node=make.node())
+    assert next_event(snapshot.decision_input()) is None
+    assert not needs_monitor(snapshot)
+
+
+@pytest.mark.requirement("CLAIM-39")
+def test_reclaimed_slot_triggers_no_operation(make):
+    for claim in (make.claim(phase="pending"), make.claim(phase="ready", marked=True, committed=True)):
+        snapshot = make.snapshot(claim, node=make.node(), reclaim=make.reclaim())
+        assert matching_rule(snapshot.decision_input()).number == 0
+        assert next_event(snapshot.decision_input()) is None
+        assert not needs_monitor(snapshot)
+
+
+@pytest.mark.requirement("CLAIM-216")
+def test_committed_claim_keeps_node_name_after_slot_changes(make):
+    claim = make.claim(phase="ready", committed=True, nodeName="node-old")
+    assert make.snapshot(claim).node_name == "node-old"
+    assert make.snapshot(make.claim(phase="pending")).node_name == "node-worker-01"
+
+
+@pytest.mark.parametrize(
+    ("phase", "pulse", "due", "silent"),
+    [
+        ("ready", Heartbeat.UNKNOWN, True, None),
+        ("ready", Heartbeat.NOT_FOUND, True, None),
+        ("ready", Heartbeat.ALIVE, True, False),
+        ("ready", Heartbeat.STOPPED, False, True),
+        ("failed", Heartbeat.UNKNOWN, True, None),
+        (None, Heartbeat.STOPPED, False, True),
+    ],
+)
+@pytest.mark.parametrize("ready", ["False", "Unknown"])
+def test_drain_is_required_unless_heartbeat_has_stopped(make, phase, pulse, due, silent, ready):
+    claims = [make.claim(phase=phase, committed=True)] if phase else []
+    snapshot = make.snapshot(*claims, node=make.node(ready), pulse=pulse)
+    assert (snapshot.needs_drain, snapshot.heartbeat_lost) == (due, silent)
+
+
+def test_missing_node_needs_no_drain_and_has_no_heartbeat(make):
+    snapshot = make.snapshot(make.claim(phase="ready", committed=True), pulse=Heartbeat.NOT_FOUND)
+    assert (snapshot.needs_drain, snapshot.heartbeat_lost, snapshot.is_kubelet_running) == (False, True, False)
+
+
+@pytest.mark.parametrize(("pulse", "fired"), [(Heartbeat.UNKNOWN, None), (Heartbeat.ALIVE, Operation.SHUTDOWN_NODE)])
+def test_unclaimed_not_ready_machine_is_shut_down_only_with_heartbeat(make, pulse, fired):
+    assert next_event(make.snapshot(node=make.node("False"), pulse=pulse).decision_input()) is fired
+
+
+def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
+    jobs = [make.job("shutdown", "Complete", owner="uid-slot", ended=0)]
+    claim = make.claim(phase="pending")
+    assert next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=119).decision_input()) is None
+    assert (
+        next_event(make.snapshot(claim, node=make.node("False"), jobs=jobs, at=120).decision_input())
+        is Operation.START_NODE
+    )
+    assert (
+        next_event(make.snapshot(claim, node=make.node("Unknown"), jobs=jobs, at=1).decision_input())
+        is Operation.START_NODE
+    )
+
+
+CLAIM = "uid-worker-01-7f4b9c00"
+LOST = {"open": True, "lost": "JobVanished", "asker": CLAIM, "releases": [timestamp_at(-900), timestamp_at(-120)]}
+
+
+def slot_with(make, ledger=None, *, paid=None, returned=None, lent=None, **fields):
+    """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
+    annotations = {
+        names.ANNOTATION_SHUTDOWN_LEDGER: ledger and json.dumps(ledger),
+        names.ANNOTATION_POWER_DEBT: paid and json.dumps({"since": timestamp_at(-9000), "paidAt": timestamp_at(paid)}),
+        names.ANNOTATION_RETURN_UNTIL: returned and timestamp_at(returned),
+        names.ANNOTATION_LAST_RECLAIM: lent is not None and json.dumps({"reclaimUid": "uid-r", "lent": lent}),
+    }
+    return make.slot(metadata={"annotations": {key: value for key, value in annotations.items() if value}}, **fields)
+
+
+def node_since(status, changed, created=-3600):
+    ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and timestamp_at(changed)}
+    metadata = {"name": "node-worker-01", "creationTimestamp": timestamp_at(created)}
+    return CoreNode.from_json({"metadata": metadata, "status": {"conditions": [ready] if status else []}})
+
+
+@pytest.mark.parametrize(
+    ("ledger", "job", "attempted", "pending"),
+    [
+        (None, None, None, True),
+        (None, None, -119, True),
+        (None, None, -120, False),
+        (None, None, -121, False),
+        (None, {"end": "Failed"}, None, False),
+        (None, {"end": None}, -500, True),
+        (None, {"end": "Failed", "owner": "other"}, None, True),
+        (None, {"end": "Failed", "kind": "startup"}, None, True),
+        ({"idle": True, "asker": CLAIM}, {"end": "Failed"}, None, True),
+        ({"idle": True}, {"end": "Failed"}, None, True),
+        ({"idle": True, "asker": "other"}, {"end": "Failed"}, None, False),
+        ({"idle": True, "asker": CLAIM, "nobody": True}, {"end": "Failed"}, None, False),
+        (LOST, None, None, False),
+        ({**LOST, "releases": [timestamp_at(-121)]}, None, None, False),
+        ({**LOST, "releases": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
+        ({**LOST, "open": False}, None, None, True),
+        ({**LOST, "lost": ""}, None, None, True),
+        ({**LOST, "asker": "other"}, None, None, True),
+        ({**LOST, "releases": []}, None, None, True),
+    ],
+)
+def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, ledger, job, attempted, pending):
+    status = {"lastShutdownAttemptAt": attempted and timestamp_at(attempted)}
+    claim = make.claim(phase="ready", committed=True, marked=True, **status)
+    jobs, slot = [make.job(**job)] if job else [], slot_with(make, ledger)
+    assert (
+        make.snapshot(
+            claim, node=make.node("Unknown"), pulse=Heartbeat.STOPPED, jobs=jobs, slot=slot
+        ).has_pending_shutdown
+        is pending
+    )
+
+
+@pytest.mark.parametrize(
+    ("node", "pulse", "history", "expected"),
+    [
+        (node_since("True", -50), Heartbeat.UNKNOWN, {}, True),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -51}, True),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -50}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -99, "returned": -49}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": False}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": True}, True),
+        (node_since("True", None), Heartbeat.UNKNOWN, {"paid": -51}, False),
+        (node_since("False", -50), Heartbeat.UNKNOWN, {}, False),
+        (node_since("False", -50), Heartbeat.ALIVE, {"paid": -51}, False),
+        (node_since("False", -60, created=-50), Heartbeat.ALIVE, {"paid": -51}, True),
+        (node_since(None, None), Heartbeat.ALIVE, {}, False),
+        (None, Heartbeat.NOT_FOUND, {}, False),
+    ],
+)
+def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, pulse, history, expected):
+    slot = slot_with(make, spec={"killIfCommands": ["game"]}, **history)
+    assert make.snapshot(node=node, pulse=pulse, slot=slot).powered_on_by_owner is expected
+    assert not make.snapshot(make.claim(), node=node, pulse=pulse, slot=slot).powered_on_by_owner
+    assert not make.snapshot(node=node, pulse=pulse, slot=slot_with(make, **history)).powered_on_by_owner
+
+
+@pytest.mark.parametrize(
+    ("ledger", "status", "node", "pulse", "expected"),
+    [
+        ({}, {}, None, Heartbeat.NOT_FOUND, True),
+        ({"open": True}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"nobody": False}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"asker": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({}, {"readyAt": timestamp_at(-20)}, None, Heartbeat.NOT_FOUND, False),
+        ({}, {}, node_since("Unknown", -31), Heartbeat.STOPPED, True),
+        ({}, {}, node_since("Unknown", -30), Heartbeat.STOPPED, True),
+        ({}, {}, node_since("Unknown", -29), Heartbeat.STOPPED, False),
+        ({}, {}, node_since("Unknown", None), Heartbeat.STOPPED, False),
+        ({}, {"powerRequestedAt": None}, node_since("Unknown", -31), Heartbeat.STOPPED, False),
+        ({}, {}, node_since("Unknown", -31), Heartbeat.UNKNOWN, False),
+        ({}, {}, node_since("True", -31), Heartbeat.STOPPED, False),
+    ],
+)
+def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, ledger, status, node, pulse, expected):
+    claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
+    slot = slot_with(make, {"nobody": True, "asker": CLAIM, **ledger})
+    assert make.snapshot(claim, node=node, pulse=pulse, slot=slot).never_booted_and_unreachable(claim) is expected
+
+
+@pytest.mark.parametrize(
+    ("job", "paid", "created", "powered_on", "proven"),
+    [
+        (None, None, -99, None, False),
+        (("shutdown", "Complete"), None, -99, None, True),
+        (("shutdown", "Failed"), None, -99, None, False),
+        (("startup", "Complete"), None, -99, None, False),
+        (("shutdown", "Complete"), None, -50, -50, True),
+        (("shutdown", "Complete"), None, -49, None, False),
+        (("shutdown", "Complete"), None, -99, -49, False),
+        (("shutdown", "Complete"), -10, -99, -49, True),
+        (None, 1, -99, None, False),
+    ],
+)
+def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(make, job, paid, created, powered_on, proven):
+    claim = make.claim(phase="completed", powerRequestedAt=powered_on and timestamp_at(powered_on))
+    jobs, node = [make.job(*job, ended=-50)] if job else [], make.node("Unknown", created=created)
+    assert make.snapshot(claim, node=node, jobs=jobs, slot=slot_with(make, paid=paid)).is_proven_off is proven
+
+
+@pytest.mark.parametrize(("at", "ended", "proven"), [(9, -5, False), (10, 10, True), (20, 20, True), (30, 20, True)])
+def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, proven):
+    jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
+    snapshot = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, paid=10), at=at)
+    assert (snapshot.shutdown_ended_at(), snapshot.is_proven_off) == (make.at(ended), proven)
+
+
+@pytest.mark.parametrize(
+    ("ledger", "counted", "job", "missing"),
+    [
+        ({}, "", "", ""),
+        ({"asker": ""}, "", "", ""),
+        ({"asker": "deleted-claim"}, "", "", "off-1"),
+        ({"countedJob": "off-1"}, "", "", "off-1"),
+        ({}, "off-1", "another", "off-1"),
+        ({}, "off-1", "off-1", ""),
+        ({"open": False}, "off-1", "", ""),
+    ],
+)
+def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, ledger, counted, job, missing):
+    slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM, **ledger})
+    jobs = [make.job("startup", name=job)] if job else []
+    snapshot = make.snapshot(make.claim(shutdownJobName=counted), jobs=jobs, slot=slot)
+    assert (snapshot.missing_shutdown_job, snapshot.decision_input().shutdown_in_flight) == (missing, bool(missing))
+
+
+def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
+    pending = make.slot(metadata={"annotations": {names.ANNOTATION_POWER_DEBT: "{}"}})
+    assert make.snapshot().never_used
+    assert not make.snapshot(make.claim()).never_used
+    assert not make.snapshot(slot=pending).never_used
+    assert not make.snapshot(slot=make.slot(status={"activationsTotal": 1})).never_used
+
+
+@pytest.mark.parametrize(("deleted", "handled"), [(True, True), (True, False), (False, True)])
+def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, deleted, handled):
+    reclaim = make.reclaim()
+    metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
+    slot = slot_with(make, lent=False if handled else None, spec={"killIfCommands": ["game"]})
+    snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
+    assert snapshot.is_returning is (deleted and handled)
+    assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).returning
+
+
+@pytest.mark.parametrize(
+    ("claim", "kept_on"),
+    [
+        ({"phase": "ready"}, False),
+        ({"phase": "failed"}, True),
+        ({"phase": "ready", "marked": True, "annotations": {names.ANNOTATION_END_REASON: "NodeDeleted"}}, True),
+    ],
+)
+def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, claim, kept_on):
+    claim, slot = make.claim(committed=True, **claim), slot_with(make, returned=600)
+    assert make.snapshot(claim, slot=slot).return_grace_until == (make.at(600) if kept_on else None)
+    assert make.snapshot(claim, slot=slot, at=601).return_grace_until is None
+
+
+@pytest.mark.parametrize(
+    ("phase", "reason", "asker", "expected"),
+    [
+        ("failed", "StartupJobTimeout", None, ("StartupJobTimeout", "no image")),
+        ("failed", "StartupJobFailed", "older-claim", ("StartupJobFailed", "no image")),
+        ("failed", "StartupJobFailed", CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        ("failed", "DeadlineExceeded", "uid-worker-01", ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        (None, None, CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        ("failed", "DeadlineExceeded", None, None),
+        ("pending", None, CLAIM, None),
+    ],
+)
+def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(make, phase, reason, asker, expected):
+    older = make.claim("older", "failed", created=-900, reason="StartupJobFailed", message="outdated", attempt=3)
+    claims = [older, make.claim(phase=phase, reason=reason, message="no image", attempt=1)] if phase else []
+    found = last_job_failure(
+        make.snapshot(*claims, slot=slot_with(make, asker and {"asker": asker, "said": "no route"}))
+    )
+    assert [(c.type, c.status, c.reason, c.message) for c in found] == (
+        [("JobFailed", "True", *expected)] if expected else []
+    )
+
+
+def test_jobs_are_looked_up_by_name_for_active_claims_and_pending_shutdowns(make):
+    claims = [
+        make.claim("a", "pending", jobName="a-on"),
+        make.claim("b", "failed", committed=True, jobName="b-on", shutdownJobName="b-off"),
+        make.claim("c", "failed", jobName="c-on"),
+    ]
+    assert recorded_job_names(slot_with(make, {"jobName": "off-1"}), claims) == ["a-on", "b-on", "b-off", "off-1"]
+
+
+def schedule(*, enabled=True, **spec):
+    spec = {"slotRef": {"name": "m"}, "schedule": {"hoursOfDay": ["9"], "enabled": enabled}, **spec}
+    metadata = {"name": "hours", "resourceVersion": "1"}
+    return ScheduledMachine.from_json({"metadata": metadata, "spec": spec, "status": {"nodeRef": {"name": "node-m"}}})
+
+
+def test_schedule_of_a_slot_is_not_indexed_by_its_node():
+    assert list(node_of_scheduled_machine(schedule())) == []
+
+
+@pytest.mark.parametrize(("spec", "blocks"), [({}, True), ({"enabled": False}, False), ({"killSwitch": True}, False)])
+def test_unreadable_schedule_blocks_the_slot_only_while_it_is_in_effect(make, spec, blocks):
+    snapshot = replace(make.snapshot(), schedules=(schedule(), schedule(priority="high", **spec)))
+    assert snapshot.unsupported_spec == (
+        'ScheduledMachine hours, spec.priority: this version cannot read "high"' if blocks else ""
+    )
+
+
+def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machine(make):
+    taint = {"key": "example.com/booting", "effect": "NoSchedule"}
+    snapshot = make.snapshot(node=make.node(taints=[taint]))
+    assert snapshot.unusable_reason is None
+    assert taint["key"] in replace(snapshot, group=make.group(nodeReadinessTaints=[taint])).unusable_reason
+    assert (
+        replace(snapshot, identity=IdentityCheck(wrong_machine="another machine")).unusable_reason == "another machine"
+    )
+
+
+def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(make):
+    jobs, booting = [make.job("shutdown", "Failed")], make.claim(phase="booting", committed=True)
+    ends = [make.snapshot(node=make.node(), jobs=jobs, at=at).settle_until() for at in (119, 120, 121)]
+    assert ends == [make.at(120), None, None]
+    assert make.snapshot(booting, node=make.node("Unknown"), jobs=jobs).settle_until() is None
+    assert not make.snapshot(node=make.node("False")).decision_input().off_confirmed
+
+
+@pytest.mark.parametrize(
+    ("claim", "on", "job", "expected"),
+    [
+        (None, False, None, False),
+        (None, True, {}, True),
+        (None, True, {"suspended": True}, False),
+        (None, True, {"end": "Complete"}, False),
+        ({"phase": "pending"}, False, None, False),
+        ({"phase": "pending"}, True, None, True),
+        ({"phase": "booting"}, False, None, True),
+        ({"phase": "booting", "committed": True, "marked": True}, False, None, False),
+        ({"phase": "ready"}, True, None, False),
+    ],
+)
+def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make, claim, on, job, expected):
+    claims = [make.claim(**claim)] if claim else []
+    jobs = [] if job is None else [make.job(**job)]
+    assert needs_monitor(make.snapshot(*claims, node=make.node() if on else None, jobs=jobs)) is expected
+
+
+@pytest.mark.parametrize(("at", "why"), [(9, ""), (10, "the time of its claim is over")])
+def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, why):
+    job = make.job("startup", suspended=True)
+    claim = make.claim(phase="booting", committed=True, spec={"expiresAt": make.at(10)})
+    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job.uid) == why

@@ -1,0 +1,142 @@
+"""Delivery of recorded events to a real HTTP server, using a fake clock."""
+
+import json
+import re
+
+import pytest
+from doc_snippets import DOCS, code_blocks
+from http_helpers import notification_receiver, run_in_thread
+from structlog.testing import CapturingLogger
+
+from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON, NotificationFormat
+from homelab_autoscaler.notifications.notifier import RETRY_DELAYS, Notifier
+from homelab_autoscaler.notifications.receiver import DeliveryError, NotificationReceiver
+from homelab_autoscaler.runtime import EventRecorder
+from homelab_autoscaler.runtime.testing import FakeClock
+
+
+class InstantClock(FakeClock):
+    """A clock that records each sleep and returns immediately."""
+
+    slept = ()
+
+    def sleep(self, seconds, stop):
+        self.slept += (seconds,)
+        self.step(seconds)
+        return stop.is_set()
+
+
+class NotifierHarness:
+    def __init__(self, url, form=NotificationFormat.JSON):
+        self.clock = InstantClock()
+        notifier = Notifier(NotificationReceiver(url, form), self.clock)
+        self.run = notifier.run
+        self._recorder = EventRecorder(None, self.clock)
+        self._recorder.on_event(notifier.enqueue)
+
+    def emit(self, reason="NeedsHuman", name="desk-2", message="look", kind=Node, **spec):
+        body = {"metadata": {"name": name, "namespace": "homelab-pools"}, "spec": spec or {"kubernetesNodeName": "n"}}
+        self._recorder.event(kind.from_json(body), "Warning", reason, message)
+
+
+@pytest.fixture
+def receiver():
+    with notification_receiver() as found:
+        yield found
+        assert found.empty()
+
+
+def received(receiver, field, count):
+    return [json.loads(receiver.next().body)[field] for _ in range(count)]
+
+
+def send_one(receiver, url, form, message):
+    sender = NotifierHarness(url, form)
+    with run_in_thread(sender.run):
+        sender.emit("MachineReclaimed", message=message)
+    return receiver.next()
+
+
+def test_documented_events_are_sent_once_per_slot_and_day(receiver):
+    listed = re.findall(r"^\| \[(\w+)\]", (DOCS / "notices.md").read_text("utf-8"), re.MULTILINE)
+    assert set(listed) == DEDUPE_SECONDS_BY_REASON.keys()
+    sender = NotifierHarness(receiver.url)
+    with run_in_thread(sender.run):
+        for _ in range(2):
+            for reason in ("ClaimFailed", *listed):
+                sender.emit(reason)
+                sender.emit(reason, "claim", kind=NodeClaim, call="Manual", group="g", slotRef={"name": "desk-2"})
+            assert received(receiver, "reason", len(listed)) == listed
+            sender.clock.step(86400)
+
+
+def test_machine_without_slot_is_reported_through_its_schedule(receiver):
+    sender = NotifierHarness(receiver.url)
+    with run_in_thread(sender.run):
+        sender.emit(MachineReason.RECLAIM_DISABLED_SCHEDULE, kind=ScheduledMachine, schedule={})
+    assert received(receiver, "reason", 1) == ["MachineReclaimed"]
+
+
+def test_payload_formats_match_docs(receiver):
+    shown = json.loads(*code_blocks("notices.md", "json"))
+    assert (
+        json.loads(send_one(receiver, receiver.url, NotificationFormat.JSON, shown["message"]).body)
+        | {"at": shown["at"]}
+        == shown
+    )
+    ntfy = send_one(receiver, receiver.url.replace("//", "//me:p%40ss@"), NotificationFormat.NTFY, "früh\r\nX: y")
+    assert (ntfy.headers["Title"], ntfy.body.decode()) == (shown["title"], "früh\r\nX: y")
+    assert ntfy.headers["Authorization"] == "Basic bWU6cEBzcw=="
+    slack = send_one(receiver, receiver.url, NotificationFormat.SLACK, "<!channel>")
+    assert json.loads(slack.body) == {"text": f"*{shown['title']}*\n&lt;!channel&gt;"}
+
+
+def test_burst_sends_ten_notifications_then_summary(receiver):
+    sender = NotifierHarness(receiver.url)
+    for number in range(500):
+        sender.emit(name=f"m-{number}")
+    with run_in_thread(sender.run):
+        assert received(receiver, "title", 11)[-2:] == ["NeedsHuman: homelab-pools/m-9", "Summary: 490 NeedsHuman"]
+    assert sender.clock.slept == (60,)
+
+
+@pytest.mark.parametrize(
+    ("answers", "pauses", "delivered"),
+    [
+        ([(None, {}), (503, {}), (429, {"Retry-After": "90"}), (204, {})], (5, 10, 90), True),
+        ([(500, {})] * 10, RETRY_DELAYS, False),
+        ([(404, {})], (), False),
+        ([(307, {"Location": "/elsewhere"})], (), False),
+    ],
+)
+def test_transient_errors_are_retried_and_url_is_never_logged(receiver, monkeypatch, answers, pauses, delivered):
+    monkeypatch.setattr("homelab_autoscaler.notifications.notifier._log", log := CapturingLogger())
+    receiver.answers += answers
+    sender = NotifierHarness(receiver.url)
+    with run_in_thread(sender.run):
+        sender.emit(name="a")
+        sender.emit(name="b")
+        assert received(receiver, "name", len(answers) + 1) == [*"a" * len(answers), "b"]
+        sender.emit(name="a")
+    assert delivered or received(receiver, "name", 1) == ["a"], "an undelivered notification must not be deduplicated"
+    assert sender.clock.slept == pauses
+    assert ("notification delivery failed" in str(log.calls)) is not delivered
+    assert not re.search(r"s3cret|127\.0", str(log.calls))
+
+
+def test_changed_url_file_takes_effect_immediately(receiver, tmp_path):
+    (file := tmp_path / "url").write_text("https://old.example/\n")
+    sender = NotifierHarness(file)
+    file.write_text(f"{receiver.url}?new\n")
+    with run_in_thread(sender.run):
+        sender.emit()
+    assert receiver.next().path == "/s3cret-topic?new"
+
+
+@pytest.mark.parametrize("url", ["s3cret", "file:///s3cret", "http://h:s3cret/", "http://[s3cret", "http://h/s3cret x"])
+def test_invalid_url_is_rejected_without_being_echoed(url):
+    with pytest.raises(DeliveryError, match="write https://HOST/PATH") as raised:
+        NotificationReceiver(url, NotificationFormat.JSON)
+    assert "s3cret" not in str(raised.value)

@@ -1,0 +1,328 @@
+"""Days, periods and size of the energy record."""
+
+import random
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from homelab_api.v2alpha1 import Group, Node, SlotStatus
+from homelab_api.v2alpha1.energy import EnergyState, EnergyTotals, ManagerOutage, OpenInterval, Tariff
+from homelab_autoscaler.phase import record_energy
+from homelab_autoscaler.phase.energy import (
+    EnergyInterval,
+    EnergyObservation,
+    claim_energy,
+    estimated_watts,
+    metered_joules,
+)
+from homelab_autoscaler.views.energy import EnergyPeriod, Figures, slot_energy, sum_energy
+from homelab_autoscaler.zones import load_zone
+
+NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
+HOUR, DAY = timedelta(hours=1), timedelta(days=1)
+
+
+def new_slot(**watts):
+    return Node.from_json({"spec": {"kubernetesNodeName": "n", "watts": watts or None}})
+
+
+def pool(**tariff):
+    return Group.from_json({"spec": {"energy": tariff}})
+
+
+def record_state(slot, state, at, time_zone="UTC", **seen):
+    observation = EnergyObservation(
+        at,
+        state,
+        zone=load_zone(time_zone),
+        **{"tariff": Tariff(), "led_since": NOON, "running": state is EnergyState.ON, **seen},
+    )
+    fields = record_energy(slot, observation)
+    return slot.model_copy(update={"status": SlotStatus.model_validate(fields)}) if fields else slot
+
+
+def recorded_days(slot):
+    return slot.to_json()["status"]["energy"]["days"]
+
+
+@pytest.mark.parametrize(
+    ("place", "date", "hours"),
+    [
+        ("Europe/Berlin", "2025-03-30", 23),
+        ("Europe/Berlin", "2025-10-26", 25),
+        ("America/Havana", "2025-03-09", 23),  # This day has no midnight.
+        ("America/Havana", "2025-11-02", 25),  # This day has two midnights.
+        ("Australia/Lord_Howe", "2025-10-05", 23.5),
+    ],
+)
+def test_day_length_follows_daylight_saving_time(place, date, hours):
+    ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(place)).astimezone(UTC)
+    on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, place, first_joules=0)
+    today = slot_energy(on, pool(timeZone=place), ends).periods[EnergyPeriod.TODAY]
+    assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "declared")
+    assert slot_energy(on, pool(timeZone=place), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
+    written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, place, last_joules=1_000_003))
+    assert [(day["onSeconds"], day["measured"]) for day in written if day["date"] == date] == [(hours * 3600, True)]
+    assert sum(day["joules"] for day in written) == 1_000_003
+
+
+def test_days_older_than_31_are_dropped_but_stay_in_total():
+    on, later = record_state(new_slot(idle=1000), EnergyState.ON, NOON), NOON + 400 * DAY
+    off = record_state(on, EnergyState.OFF, later)
+    assert len(recorded_days(off)) == 31
+    for slot in (on, off):
+        assert [used.kwh for used in slot_energy(slot, None, later).periods.values()] == [12, 6 * 24 + 12, 30 * 24 + 12]
+    rested = slot_energy(off, None, later + 40 * DAY)
+    assert (rested.kwh_total, rested.periods[EnergyPeriod.MONTH].kwh, rested.periods[EnergyPeriod.TODAY].saved_kwh) == (
+        9600,
+        0,
+        12,
+    )
+
+
+@pytest.mark.parametrize(("released", "hours"), [(NOON + 3 * HOUR, 1), (None, 0)])
+def test_boot_counts_from_job_unsuspend_if_known(released, hours):
+    booting = record_state(
+        record_state(new_slot(idle=1000), EnergyState.OFF, NOON), EnergyState.ON, NOON + HOUR, running=False
+    )
+    off = record_state(booting, EnergyState.OFF, NOON + 4 * HOUR, released=released)
+    used = slot_energy(off, None, NOON + 4 * HOUR).periods[EnergyPeriod.TODAY]
+    assert (used.on_hours, used.saved_kwh) == (hours, 4 - hours)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "kwh", "source"),
+    [
+        (20, 22, 2, "measured"),
+        (20, 2, 2, "measured"),
+        (20, 19.99, 1, "declared"),
+        (0, 900, 1, "declared"),
+        (2000, 900, 1, "declared"),
+    ],
+    ids=["increased", "reset", "small drop", "false zero", "another plug"],
+)
+def test_implausible_meter_readings_fall_back_to_estimate(first, last, kwh, source):
+    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, first_joules=round(first * 3.6e6))
+    used = slot_energy(
+        record_state(on, EnergyState.OFF, NOON + HOUR, last_joules=round(last * 3.6e6)), None, NOON + HOUR
+    )
+    assert (used.kwh_total, used.periods[EnergyPeriod.TODAY].source) == (kwh, source)
+
+
+def test_total_does_not_decrease_when_initial_watts_are_corrected():
+    on, later = record_state(new_slot(), EnergyState.ON, NOON), NOON + 10 * HOUR
+    mistyped, corrected = (on.model_copy(update={"spec": new_slot(idle=idle).spec}) for idle in (1000, 100))
+    seen = [
+        slot_energy(slot, None, later)
+        for slot in (mistyped, corrected, record_state(corrected, EnergyState.OFF, later))
+    ]
+    assert [(used.periods[EnergyPeriod.TODAY].kwh, used.kwh_total) for used in seen] == [(10, 0), (1, 0), (1, 1)]
+
+
+def test_unknown_values_are_not_zero_and_currencies_are_not_mixed():
+    def after_an_hour(slot, currency):
+        return slot_energy(
+            record_state(slot, EnergyState.ON, NOON), pool(pricePerKWh="2", currency=currency), NOON + HOUR
+        )
+
+    assert slot_energy(new_slot(idle=5), None, NOON).periods[EnergyPeriod.TODAY] == Figures()
+    held = record_state(new_slot(idle=5), EnergyState.UNKNOWN, NOON)
+    assert slot_energy(held, None, NOON + HOUR).periods[EnergyPeriod.TODAY] == Figures(on_hours=0, unknown_hours=1)
+    silent, euros = after_an_hour(new_slot(), "EUR"), after_an_hour(new_slot(idle=1000), "EUR")
+    assert silent.periods[EnergyPeriod.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
+    both = sum_energy([silent, euros]).periods[EnergyPeriod.TODAY]
+    assert (both.on_hours, both.kwh, both.cost, both.partial) == (2, 1, 2, True)
+    assert sum_energy([euros, after_an_hour(new_slot(idle=1000), "CHF")]).periods[EnergyPeriod.TODAY].cost is None
+
+
+def test_invalid_energy_record_does_not_break_slot_status():
+    assert SlotStatus.model_validate({"phase": "off", "energy": {"since": "never"}}) == SlotStatus(phase="off")
+
+
+def test_full_record_survives_a_json_round_trip():
+    chance, slot = random.Random(1), new_slot(idle=137, standby=7)
+    for number in range(33 * 3):
+        at = NOON + (number + chance.random()) * 8 * HOUR
+        slot = record_state(
+            slot, list(EnergyState)[number % 3], at, first_joules=0, last_joules=chance.randrange(10**7)
+        )
+    body = slot.status.to_json()
+    assert len(body["energy"]["days"]) == 31
+    kept = SlotStatus.model_validate(body)
+    assert kept.to_json() == body
+
+
+@pytest.mark.parametrize("doubt", ["PowerUnknown", "PowerMismatch"])
+def test_no_savings_are_counted_while_power_state_is_uncertain(doubt):
+    body = record_state(new_slot(idle=1000), EnergyState.OFF, NOON).to_json()
+    condition = {"type": doubt, "status": "True", "reason": "Said", "lastTransitionTime": (NOON + HOUR).isoformat()}
+    body["status"]["conditions"] = [condition]
+    used = slot_energy(Node.from_json(body), None, NOON + 4 * HOUR)
+    assert (used.periods[EnergyPeriod.TODAY].saved_kwh, used.watts_now) == (1, None)
+
+
+def at(seconds):
+    return NOON + timedelta(seconds=seconds)
+
+
+@pytest.mark.parametrize(
+    ("watts", "on", "off"),
+    [
+        ({"idle": 100, "standby": 5}, (100, None), (5, 95)),
+        ({"idle": 5, "standby": 9}, (5, None), (9, 0)),
+        ({"idle": 100}, (100, None), (0, 100)),
+        ({"standby": 5}, (None, None), (5, None)),
+        ({}, (None, None), (None, None)),
+    ],
+)
+def test_estimated_watts_give_consumption_and_saving_per_state(watts, on, off):
+    assert [
+        estimated_watts(new_slot(**watts), state) for state in (EnergyState.ON, EnergyState.OFF, EnergyState.UNKNOWN)
+    ] == [on, off, (None, None)]
+
+
+@pytest.mark.parametrize(
+    ("stretch", "expected"),
+    [
+        (EnergyInterval(100, 200, EnergyState.ON, 10), EnergyTotals(80, 800)),
+        (EnergyInterval(100, 200, EnergyState.ON), EnergyTotals(80, unrated_seconds=80)),
+        (EnergyInterval(100, 200, EnergyState.OFF, 2, 8), EnergyTotals(joules=160, saved_joules=640)),
+        (EnergyInterval(100, 200, EnergyState.OFF), EnergyTotals()),
+        (EnergyInterval(100, 200, EnergyState.UNKNOWN), EnergyTotals(unknown_seconds=80)),
+        (
+            EnergyInterval(100, 200, EnergyState.ON, 10, unobserved=((0, 50), (110, 140), (130, 150))),
+            EnergyTotals(50, 500, unknown_seconds=30),
+        ),
+        (
+            EnergyInterval(100, 200, EnergyState.ON, 10, measured_joules=300, unobserved=((190, 250),)),
+            EnergyTotals(70, 240, 240, unknown_seconds=10),
+        ),
+        (EnergyInterval(101, 200, EnergyState.ON, measured_joules=10), EnergyTotals(80, 9, 9)),
+        (EnergyInterval(100, 110, EnergyState.ON, 10), EnergyTotals()),
+        (EnergyInterval(120, 120, EnergyState.ON, measured_joules=300), EnergyTotals()),
+    ],
+)
+def test_tally_counts_only_the_time_inside_the_requested_interval(stretch, expected):
+    assert stretch.tally(120, 300) == expected
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "seconds", "joules"),
+    [
+        (1000, 1000, 60, 0),
+        (1000, 900, 60, None),
+        (1000, 899, 60, 899),
+        (None, 1000, 60, None),
+        (1000, None, 60, None),
+        (0, 90_000_000, 60, 90_000_000),
+        (0, 90_000_001, 60, None),
+        (0, 180_000_000, 7200, 180_000_000),
+        (0, 180_000_001, 7200, None),
+    ],
+)
+def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, last, seconds, joules):
+    opened = OpenInterval(start=NOON, state=EnergyState.ON, meter_joules=first)
+    assert metered_joules(opened, last, int(at(seconds).timestamp())) == joules
+
+
+@pytest.mark.parametrize(
+    ("watts", "status", "meter", "expected"),
+    [
+        ({"idle": 10}, {"startedAt": at(20)}, None, (80, 800, "declared")),
+        ({"idle": 10}, {"startedAt": at(20)}, 500, (80, 400, "measured")),
+        ({"idle": 10}, {"startedAt": at(20), "jobName": "j", "powerRequestedAt": at(40)}, None, (60, 600, "declared")),
+        ({"idle": 10}, {"startedAt": at(20), "jobName": "j"}, None, None),
+        ({"idle": 10}, {"startedAt": at(100)}, None, (0, None, None)),
+        ({}, {"startedAt": at(20)}, None, (80, None, None)),
+        ({"idle": 10}, {}, None, None),
+    ],
+)
+def test_energy_of_a_claim_is_the_same_before_and_after_power_off(make, watts, status, meter, expected):
+    claim, on = (
+        make.claim(phase="ready", **status),
+        record_state(new_slot(**watts), EnergyState.ON, NOON, first_joules=0),
+    )
+    off = record_state(on, EnergyState.OFF, at(100), last_joules=meter)
+    for used in (claim_energy(claim, on, [], at(100), meter), claim_energy(claim, off, [], at(150))):
+        assert (used and (used.on_seconds, used.joules, used.source)) == expected
+    assert claim_energy(claim, new_slot(**watts), [], at(100)) is None
+
+
+def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
+    def counters(slot):
+        found = slot.status.energy.without_days().counters
+        return found.on_seconds, found.measured_joules, found.declared_joules, found.saved_joules, found.cost_micros
+
+    cheap, dear = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
+    slot = record_state(new_slot(idle=100, standby=10), EnergyState.OFF, NOON, tariff=cheap)
+    slot = record_state(slot, EnergyState.ON, at(100), tariff=dear, first_joules=0)
+    assert counters(slot) == (0, 0, 1000, 9000, 100)
+    slot = record_state(slot, EnergyState.OFF, at(200), last_joules=30_000)
+    assert counters(slot) == (100, 30_000, 1000, 9000, 30_100)
+    assert counters(record_state(slot, EnergyState.ON, at(300))) == (100, 30_000, 2000, 18_000, 30_100)
+    assert counters(record_state(slot, EnergyState.ON, at(300), tariff=cheap, led_since=at(250))) == (
+        0,
+        0,
+        500,
+        4500,
+        50,
+    )
+
+
+@pytest.mark.parametrize(
+    ("released", "start"), [(None, 300), (at(50), 300), (at(100), 100), (at(250), 250), (at(400), 300)]
+)
+def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(released, start):
+    off = record_state(record_state(new_slot(idle=10), EnergyState.ON, NOON), EnergyState.OFF, at(100))
+    assert record_state(off, EnergyState.ON, at(300), released=released).status.energy.without_days().open.start == at(
+        start
+    )
+
+
+@pytest.mark.parametrize(
+    ("seen", "source"),
+    [
+        ({"running": False}, None),
+        ({"running": False, "released": NOON}, "declared"),
+        ({"reading_due": True}, None),
+        ({"first_joules": 0}, "measured"),
+    ],
+)
+def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(seen, source):
+    assert (
+        record_state(new_slot(idle=10), EnergyState.ON, NOON, **seen).status.energy.without_days().open.source == source
+    )
+
+
+def test_time_without_a_leader_is_recorded_as_unknown():
+    off = record_state(
+        record_state(new_slot(idle=10), EnergyState.ON, NOON),
+        EnergyState.OFF,
+        at(100),
+        away=[ManagerOutage(start=at(10), until=at(40))],
+    )
+    assert recorded_days(off) == [
+        {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}
+    ]
+
+
+def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
+    off = record_state(
+        record_state(new_slot(idle=10), EnergyState.ON, NOON - HOUR), EnergyState.OFF, NOON, "Pacific/Kiritimati"
+    )
+    assert [day["date"] for day in recorded_days(off)] == ["2026-03-05"]
+    assert [(day["date"], day["joules"]) for day in recorded_days(record_state(off, EnergyState.ON, at(60)))] == [
+        ("2026-03-04", 36_000)
+    ]
+
+
+@pytest.mark.parametrize(("first_joules", "total"), [(None, 1), (0, 0)])
+def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(first_joules, total):
+    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, first_joules=first_joules)
+    assert slot_energy(on, None, NOON + HOUR).kwh_total == pytest.approx(total, abs=0.01)
+
+
+def test_earlier_days_are_unchanged_when_a_later_day_is_recorded():
+    off = record_state(record_state(new_slot(idle=1), EnergyState.ON, NOON), EnergyState.OFF, NOON + DAY)
+    written = recorded_days(record_state(off, EnergyState.ON, NOON + DAY + HOUR))
+    assert [(day["date"], day["joules"]) for day in written] == [("2026-03-04", 43_200), ("2026-03-05", 43_200)]

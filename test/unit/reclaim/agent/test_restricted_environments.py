@@ -1,0 +1,95 @@
+"""Tests for the agent in separate Linux namespaces, without capabilities, or with hidden processes.
+
+Each test runs a real subprocess. If the host does not permit the restriction, the subprocess runs without it. Kernel
+events are unavailable on such a host too, and the subprocess must report that.
+"""
+
+import subprocess
+import sys
+
+import pytest
+
+PROGRAM = """
+import os, sys, subprocess
+from homelab_autoscaler.reclaim.agent.belonging import Belonging
+from homelab_autoscaler.reclaim.agent.config import Config
+from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
+from homelab_autoscaler.reclaim.agent.lookout import Lookout
+if "nobody" in sys.argv and os.geteuid() == 0:  # After the imports, which this user may not be able to read.
+    os.setgroups([]), os.setgid(65534), os.setuid(65534)
+try:
+    KernelEvents().close()
+    print("events")
+except NoEventsError as error:
+    print("no events:", error)
+print("blind:", Belonging().blindness())
+found = []
+def tell(process, pattern):
+    found.append(process.pid)
+    lookout.stop()
+lookout = Lookout(Belonging(), tell)
+name = f"game-{os.urandom(8).hex()}"  # Unique, because other tests' processes are visible too.
+lookout.arm(Config((), (name.encode(),), 0.02))
+game = subprocess.Popen([name, "600"], executable="/bin/sleep")
+lookout.run()
+game.kill()
+print("found:", found == [game.pid])
+"""
+
+
+@pytest.fixture
+def run_restricted(no_events_reason):
+    def run(*wrapper):
+        result = subprocess.run(
+            [*wrapper, sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=100, check=False
+        )
+        if result.returncode and "not permitted" in result.stderr and "Traceback" not in result.stderr:
+            assert no_events_reason, "kernel events work, but creating a namespace is not permitted"
+            result = subprocess.run(
+                [sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=100, check=False
+            )
+            assert f"no events: {no_events_reason}" in result.stdout
+            return None
+        assert result.returncode == 0, result.stderr
+        return result.stdout
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("wrapper", "reason"),
+    [
+        (["unshare", "--net"], "this network namespace has no process events"),
+        (["unshare", "--pid", "--fork", "--mount-proc"], "the kernel does not answer"),
+        (["unshare", "--user", "--map-root-user"], "the kernel refuses process events"),
+        (["setpriv", "--bounding-set=-net_admin"], "the kernel refuses process events"),
+    ],
+    ids=["network", "pid", "user", "capability"],
+)
+def test_watcher_falls_back_to_polling_without_kernel_events(run_restricted, wrapper, reason):
+    output = run_restricted(*wrapper)
+    if output is not None:
+        assert f"no events: {reason}" in output
+        assert "found: True" in output
+
+
+def test_unprivileged_user_finds_processes_by_events_or_polling():
+    """The outcome depends on the kernel, because some versions send process events to unprivileged users."""
+    result = subprocess.run(
+        [sys.executable, "-c", PROGRAM, "nobody"], capture_output=True, text=True, timeout=100, check=False
+    )
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.startswith(("events", "no events: the kernel refuses process events"))
+    assert "found: True" in result.stdout
+
+
+def test_agent_detects_isolated_pid_namespace(run_restricted):
+    output = run_restricted("unshare", "--pid", "--fork", "--mount-proc")
+    assert output is None or "blind: it is alone in its pid namespace" in output
+
+
+def test_agent_detects_hidepid_mount(run_restricted):
+    drop_privileges = "setpriv --regid=65534 --clear-groups --bounding-set=-all"
+    hide = f'mount -t proc -o hidepid=2 proc /proc && exec {drop_privileges} "$@"'
+    output = run_restricted("unshare", "--mount", "sh", "-c", hide, "sh")
+    assert output is None or "blind: processes of others are hidden" in output

@@ -1,0 +1,197 @@
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from kube_sandbox.controllers.job_plan import TRACKING_FINALIZER, JobPlan, finished_at, is_finished, plan
+
+NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
+STAMP = "2026-01-01T12:00:00Z"
+
+
+def job(status=None, *, deleting=False, **spec):
+    body = {"parallelism": 1, "completions": 1, "backoffLimit": 0, "suspend": False, **spec}
+    meta = {"name": "j", "namespace": "n", "uid": "job-uid"}
+    if deleting:
+        meta["deletionTimestamp"] = STAMP
+    return {"metadata": meta, "spec": body, "status": status or {}}
+
+
+def pod(name="j-1", phase="Pending", *, tracked=True, deleting=False, ready=False, ended=None, node="n1"):
+    meta = {"name": name, "namespace": "n", "uid": f"uid-{name}"}
+    if tracked:
+        meta["finalizers"] = [TRACKING_FINALIZER]
+    if deleting:
+        meta["deletionTimestamp"] = STAMP
+    status = {"phase": phase}
+    if ready:
+        status["conditions"] = [{"type": "Ready", "status": "True"}]
+    if ended:
+        status["containerStatuses"] = [{"name": "c", "state": {"terminated": {"finishedAt": ended}}}]
+    return {"metadata": meta, "spec": {"nodeName": node}, "status": status}
+
+
+def condition_states(status):
+    return [(item["type"], item["status"]) for item in status.get("conditions", [])]
+
+
+def apply_plan(current, result: JobPlan):
+    """Return the Job with the plan's status applied."""
+    status = result.counted_status or result.interim_status or current["status"]
+    return {**current, "status": status}
+
+
+def test_new_job_sets_start_time_and_creates_one_pod():
+    result = plan(job(), [], NOW)
+    assert result.create == 1
+    assert result.interim_status["active"] == 1
+    assert result.interim_status["startTime"] == STAMP
+    assert result.counted_status is None
+
+
+def test_job_with_current_status_needs_no_action():
+    current = job()
+    current = apply_plan(current, plan(current, [], NOW))
+    assert plan(current, [pod()], NOW) == JobPlan()
+
+
+def test_a_running_ready_pod_is_counted_as_ready():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    assert plan(current, [pod(phase="Running", ready=True)], NOW).interim_status["ready"] == 1
+
+
+def test_succeeded_pod_is_recorded_as_uncounted_before_job_completes():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    result = plan(current, [pod(phase="Succeeded")], NOW + timedelta(seconds=5))
+    assert result.interim_status["uncountedTerminatedPods"] == {"succeeded": ["uid-j-1"]}
+    assert condition_states(result.interim_status) == [("SuccessCriteriaMet", "True")]
+    assert [item["metadata"]["name"] for item in result.untrack] == ["j-1"]
+    assert result.counted_status["succeeded"] == 1
+    assert result.counted_status["uncountedTerminatedPods"] == {}
+    assert condition_states(result.counted_status) == [("SuccessCriteriaMet", "True"), ("Complete", "True")]
+    assert result.counted_status["completionTime"] == "2026-01-01T12:00:05Z"
+    assert "active" not in result.counted_status
+
+
+def test_pod_recorded_before_crash_is_counted_once():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    noted = plan(current, [pod(phase="Succeeded")], NOW).interim_status
+    again = plan({**current, "status": noted}, [pod(phase="Succeeded")], NOW)
+    assert again.interim_status is None
+    assert again.counted_status["succeeded"] == 1
+    released = plan({**current, "status": noted}, [pod(phase="Succeeded", tracked=False)], NOW)
+    assert released.counted_status["succeeded"] == 1
+    assert released.untrack == ()
+
+
+def test_failure_beyond_backoff_limit_fails_job():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    result = plan(current, [pod(phase="Failed")], NOW)
+    assert result.create == 0
+    assert condition_states(result.interim_status) == [("FailureTarget", "True")]
+    assert condition_states(result.counted_status) == [("FailureTarget", "True"), ("Failed", "True")]
+    assert result.counted_status["conditions"][1]["reason"] == "BackoffLimitExceeded"
+    assert result.counted_status["failed"] == 1
+    assert "completionTime" not in result.counted_status
+
+
+def test_failure_within_backoff_limit_is_retried_after_delay():
+    current = job(backoffLimit=2)
+    current = apply_plan(current, plan(current, [], NOW))
+    failed = pod(phase="Failed", ended=STAMP)
+    result = plan(current, [failed], NOW + timedelta(seconds=4))
+    assert (result.create, result.requeue) == (0, pytest.approx(6.0))
+    current = apply_plan(current, result)
+    result = plan(
+        current, [{**failed, "metadata": {**failed["metadata"], "finalizers": []}}], NOW + timedelta(seconds=10)
+    )
+    assert result.create == 1
+    assert result.interim_status["failed"] == 1
+
+
+def test_job_past_deadline_deletes_pods_and_then_fails():
+    current = job(activeDeadlineSeconds=10)
+    first = plan(current, [], NOW)
+    assert first.requeue == pytest.approx(10.0)
+    current = apply_plan(current, first)
+    late = NOW + timedelta(seconds=10)
+    result = plan(current, [pod(phase="Running")], late)
+    assert [item["metadata"]["name"] for item in result.delete] == ["j-1"]
+    assert condition_states(result.counted_status or result.interim_status) == [("FailureTarget", "True")]
+    current = apply_plan(current, result)
+    result = plan(current, [pod(phase="Running", tracked=False, deleting=True)], late)
+    assert result == JobPlan()
+    result = plan(current, [], late + timedelta(seconds=1))
+    last = result.counted_status or result.interim_status
+    assert condition_states(last) == [("FailureTarget", "True"), ("Failed", "True")]
+    assert last["conditions"][1]["reason"] == "DeadlineExceeded"
+    assert last["failed"] == 1
+
+
+def test_suspended_job_has_no_pods_or_start_time():
+    result = plan(job(suspend=True, activeDeadlineSeconds=1), [], NOW)
+    assert result.create == 0
+    assert condition_states(result.interim_status) == [("Suspended", "True")]
+    assert "startTime" not in result.interim_status
+
+
+def test_unsuspending_resets_start_time():
+    current = job(suspend=True)
+    current = apply_plan(current, plan(current, [], NOW))
+    later = NOW + timedelta(hours=1)
+    result = plan({**current, "spec": {**current["spec"], "suspend": False}}, [], later)
+    assert result.create == 1
+    assert condition_states(result.interim_status) == [("Suspended", "False")]
+    assert result.interim_status["startTime"] == "2026-01-01T13:00:00Z"
+
+
+def test_suspending_deletes_pods_without_counting_failures():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    current = {**current, "spec": {**current["spec"], "suspend": True}}
+    result = plan(current, [pod(phase="Running")], NOW)
+    assert [item["metadata"]["name"] for item in result.delete_uncounted] == ["j-1"]
+    status = result.counted_status or result.interim_status
+    assert status["terminating"] == 1
+    assert "failed" not in status
+    assert "startTime" not in status
+    assert "active" not in status
+
+
+def test_a_deleted_running_pod_counts_as_failed():
+    current = apply_plan(job(), plan(job(), [], NOW))
+    result = plan(current, [pod(phase="Running", deleting=True)], NOW)
+    assert condition_states(result.interim_status) == [("FailureTarget", "True")]
+    assert condition_states(result.counted_status) == [("FailureTarget", "True")]
+    assert result.counted_status["terminating"] == 1
+
+
+def test_deleting_job_creates_no_pods_and_removes_pod_finalizers():
+    result = plan(job(deleting=True), [pod(phase="Running")], NOW)
+    assert result.create == 0
+    assert len(result.untrack) == 1
+
+
+def test_parallel_pods_are_limited_by_remaining_completions():
+    current = job(parallelism=3, completions=4)
+    result = plan(current, [], NOW)
+    assert result.create == 3
+    current = apply_plan(current, result)
+    pods = [pod("j-1", "Succeeded"), pod("j-2", "Succeeded"), pod("j-3", "Running")]
+    result = plan(current, pods, NOW)
+    assert result.create == 1
+    assert (result.counted_status["succeeded"], result.counted_status["active"]) == (2, 2)
+
+
+def test_lowering_parallelism_deletes_excess_pods():
+    current = apply_plan(job(parallelism=2, completions=4), plan(job(parallelism=2, completions=4), [], NOW))
+    current = {**current, "spec": {**current["spec"], "parallelism": 1}}
+    result = plan(current, [pod("j-1", "Running"), pod("j-2", "Running")], NOW)
+    assert [item["metadata"]["name"] for item in result.delete_uncounted] == ["j-2"]
+
+
+def test_finished_job_only_removes_pod_finalizers():
+    done = job(status={"conditions": [{"type": "Complete", "status": "True", "lastTransitionTime": STAMP}]})
+    assert is_finished(done)
+    assert finished_at(done) == NOW
+    result = plan(done, [pod(phase="Succeeded")], NOW)
+    assert len(result.untrack) == 1
+    assert (result.interim_status, result.counted_status, result.create) == (None, None, 0)

@@ -1,0 +1,253 @@
+"""Tests for Cluster API objects: ownership, the Machine spec in each API version, and status."""
+
+from datetime import timedelta
+
+import pytest
+
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
+from homelab_api.meta import ResourceInfo
+from homelab_autoscaler.schedule.backend.capi.discovery import model_for
+from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    DeletionTimeouts,
+    MachinePart,
+    belongs_to,
+    is_node_of_machine,
+    machine_manifest,
+    machine_node_name,
+    machine_spec,
+    owners_without_schedule,
+    referenced_kinds,
+    status_summary,
+)
+from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs
+
+VERSIONS = ("v1beta1", "v1beta2")
+LABELLED = {"labels": {LABEL_SCHEDULED_MACHINE: "web"}}
+
+
+def scheduled_machine(name="web", **spec):
+    body = {"schedule": {}, "clusterName": "home", **spec}
+    return ScheduledMachine.from_json({"metadata": {"name": name, "namespace": "lab", "uid": "sm"}, "spec": body})
+
+
+def machine(version, spec=None, status=None, **metadata):
+    kind = model_for(ResourceInfo("cluster.x-k8s.io", version, "Machine", "machines"))
+    return kind.from_json({"metadata": {"name": "web", **metadata}, "spec": spec or {}, "status": status or {}})
+
+
+def owned_by(uid, *, controller=True):
+    return {"ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": controller}]}
+
+
+@pytest.mark.requirement("SCHEDULE-44")
+@pytest.mark.parametrize(
+    ("metadata", "ours"),
+    [
+        ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}}, True),
+        ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}, **owned_by("somebody")}, True),
+        ({"annotations": {ANNOTATION_MACHINE_UID: "older"}, **owned_by("sm")}, False),
+        (owned_by("sm"), True),
+        (owned_by("its machine"), True),
+        ({**owned_by("somebody"), **LABELLED}, False),
+        (LABELLED, True),
+        ({**LABELLED, "name": "web-2"}, False),
+        ({**LABELLED, **owned_by("a cluster", controller=False)}, False),
+        ({"labels": {LABEL_SCHEDULED_MACHINE: "api"}}, False),
+        ({}, False),
+    ],
+)
+def test_ownership_is_decided_by_uid_then_owner_reference_then_name_and_label(metadata, ours):
+    assert belongs_to(machine("v1beta2", **metadata), scheduled_machine(), "its machine") is ours
+
+
+def test_owner_reference_with_empty_uid_does_not_imply_ownership():
+    assert not belongs_to(machine("v1beta2", **owned_by("")), scheduled_machine())
+
+
+def test_operator_labels_and_annotations_override_template():
+    template = {"labels": {LABEL_SCHEDULED_MACHINE: "x"}, "annotations": {ANNOTATION_MACHINE_UID: "x", "a": "b"}}
+    metadata = machine_manifest(scheduled_machine(machineTemplate=template), {})["metadata"]
+    assert metadata["annotations"] == {ANNOTATION_MACHINE_UID: "sm", "a": "b"}
+    assert metadata["labels"][LABEL_SCHEDULED_MACHINE] == "web"
+
+
+def test_long_name_is_truncated_only_in_label():
+    metadata = machine_manifest(scheduled_machine("a" * 80), {})["metadata"]
+    assert metadata["name"] == "a" * 80
+    assert len(metadata["labels"][LABEL_SCHEDULED_MACHINE]) == 63
+
+
+def spec_for_version(version, drain=timedelta(minutes=2)):
+    bootstrap = ObjectRef(api_version="bootstrap.cluster.x-k8s.io/v1beta1", kind="KubeadmConfig", name="web")
+    chassis = ObjectRef(api_version="infrastructure.cluster.x-k8s.io/v1beta1", kind="Metal3Machine", name="web")
+    return machine_spec(version, bootstrap, chassis, "lab", DeletionTimeouts(drain))
+
+
+@pytest.mark.requirement("SCHEDULE-56")
+def test_machine_spec_for_v1beta1():
+    assert spec_for_version("v1beta1") == {
+        "bootstrap": {
+            "configRef": {
+                "apiVersion": "bootstrap.cluster.x-k8s.io/v1beta1",
+                "namespace": "lab",
+                "kind": "KubeadmConfig",
+                "name": "web",
+            }
+        },
+        "infrastructureRef": {
+            "apiVersion": "infrastructure.cluster.x-k8s.io/v1beta1",
+            "namespace": "lab",
+            "kind": "Metal3Machine",
+            "name": "web",
+        },
+        "nodeDrainTimeout": "2m0s",
+        "nodeVolumeDetachTimeout": "5m0s",
+        "nodeDeletionTimeout": "10s",
+    }
+
+
+@pytest.mark.requirement("SCHEDULE-56")
+def test_machine_spec_for_v1beta2():
+    assert spec_for_version("v1beta2") == {
+        "bootstrap": {"configRef": {"apiGroup": "bootstrap.cluster.x-k8s.io", "kind": "KubeadmConfig", "name": "web"}},
+        "infrastructureRef": {
+            "apiGroup": "infrastructure.cluster.x-k8s.io",
+            "kind": "Metal3Machine",
+            "name": "web",
+        },
+        "deletion": {
+            "nodeDrainTimeoutSeconds": 120,
+            "nodeVolumeDetachTimeoutSeconds": 300,
+            "nodeDeletionTimeoutSeconds": 10,
+        },
+    }
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_bootstrap_and_infrastructure_kinds_are_read_from_machine(version):
+    kinds = [entry[:2] for entry in referenced_kinds(machine(version, spec_for_version(version)))]
+    assert kinds == [
+        ("bootstrap.cluster.x-k8s.io", "KubeadmConfig"),
+        ("infrastructure.cluster.x-k8s.io", "Metal3Machine"),
+    ]
+    assert referenced_kinds(machine(version, {"bootstrap": None, "infrastructureRef": "x"})) == (
+        ("", "", ""),
+        ("", "", ""),
+    )
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_timeouts_are_never_zero_and_are_patched_only_when_different(version):
+    """Cluster API treats a timeout of 0 as unlimited."""
+    shortest = DeletionTimeouts(timedelta()).to_spec(version)
+    assert {"1s", 1} & {shortest.get("nodeDrainTimeout"), shortest.get("deletion", {}).get("nodeDrainTimeoutSeconds")}
+    same = machine(version, spec_for_version(version))
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(same) == {}
+    assert DeletionTimeouts(timedelta(minutes=3)).spec_patch(same)
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine(version)) == DeletionTimeouts(
+        timedelta(minutes=2)
+    ).to_spec(version)
+
+
+def test_timeouts_are_compared_as_durations():
+    with_other_format = machine(
+        "v1beta1", {**spec_for_version("v1beta1"), "nodeDrainTimeout": "120s", "nodeDeletionTimeout": "soon"}
+    )
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(with_other_format) == {"nodeDeletionTimeout": "10s"}
+
+
+@pytest.mark.parametrize(
+    ("ref", "provider_id", "matches"),
+    [
+        ({"name": "n", "uid": "n-1"}, "", True),
+        ({"name": "n", "uid": "n-0"}, "", False),
+        ({"name": "n", "uid": "n-0"}, "metal://1", True),
+        ({"name": "n"}, "metal://1", True),
+        ({"name": "n"}, "metal://2", False),
+        ({"name": "n"}, "", False),
+    ],
+)
+def test_node_matches_machine_by_uid_or_provider_id_but_not_name_alone(ref, provider_id, matches):
+    node = CoreNode.from_json({"metadata": {"name": "n", "uid": "n-1"}, "spec": {"providerID": "metal://1"}})
+    found = machine("v1beta1", {"providerID": provider_id}, {"nodeRef": ref})
+    assert machine_node_name(found) == "n"
+    assert is_node_of_machine(found, node) is matches
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [
+        ({}, ""),
+        ({"phase": "Failed", "failureMessage": "no disk"}, "Failed: no disk"),
+        ({"phase": "Failed", "deprecated": {"v1beta1": {"failureMessage": "no disk"}}}, "Failed: no disk"),
+        (
+            {"phase": "Pending", "conditions": [{"type": "Ready", "message": "waits for data"}]},
+            "Pending: waits for data",
+        ),
+        (
+            {"phase": "Pending", "conditions": [{"type": "Ready", "message": "* A: waits\n* B:\n  * not yet"}]},
+            "Pending: A: waits; B:; not yet",
+        ),
+        ({"phase": "Pending", "conditions": ["broken"]}, "Pending"),
+    ],
+)
+def test_machine_phase_and_message_are_summarized(status, expected):
+    assert status_summary(machine("v1beta2", status=status)) == expected
+
+
+def test_timeouts_are_not_patched_when_the_machine_has_additional_ones():
+    deletion = {**spec_for_version("v1beta2")["deletion"], "otherSeconds": 1}
+    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine("v1beta2", {"deletion": deletion})) == {}
+
+
+def test_only_the_owner_reference_to_the_scheduled_machine_is_removed():
+    other, own = (owned_by(uid)["ownerReferences"] for uid in ("other", "sm"))
+    assert owners_without_schedule(machine("v1beta2", ownerReferences=other), scheduled_machine()) is None
+    assert owners_without_schedule(machine("v1beta2", ownerReferences=own + other), scheduled_machine()) == other
+
+
+STUCK_MESSAGE = (
+    'Machine "web" is being deleted since {}, held by finalizers a, b (Running: draining): look at its provider'
+)
+
+
+@pytest.mark.parametrize(
+    ("deleted", "ready", "status", "reason", "message"),
+    [
+        (None, None, "False", "MachineNotReady", 'Machine "web" has no node yet (Running)'),
+        (None, "False", "False", "NodeNotReady", "node node-worker-01 is not ready"),
+        (None, "True", "True", "MachineReady", "node node-worker-01 serves"),
+        (-599, "True", "False", "MachineNotReady", 'Machine "web" is being deleted (Running: draining)'),
+        (-600, "True", "False", "DeletionStuck", STUCK_MESSAGE.format("2026-03-04T09:28:15Z")),
+        (-601, "True", "False", "DeletionStuck", STUCK_MESSAGE.format("2026-03-04T09:28:14Z")),
+    ],
+)
+def test_machine_ready_condition_follows_the_machine_and_its_node(make, deleted, ready, status, reason, message):
+    progress = {"phase": "Running", "conditions": [{"type": "Deleting", "message": "draining"}]}
+    body = machine("v1beta2", {}, progress, finalizers=["a", "b"], deletionTimestamp=deleted and make.at(deleted))
+    node = make.node(ready) if ready else None
+    found = CapiObjects(((MachinePart.MACHINE, body),), node=node, node_name=node.name if node else "")
+    result = machine_ready_condition(scheduled_machine(), found, make.now)
+    assert (result.status, result.reason, result.message) == (status, reason, message)
+
+
+def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_cluster(make):
+    left = CapiObjects(leftover_node=make.node())
+    result = machine_ready_condition(scheduled_machine(), left, make.now)
+    assert (result.status, result.message) == ("False", "there is no Machine; its node node-worker-01 is left behind")
+    assert status_refs(scheduled_machine(), left).node.uid == "uid-node"
+    remote = CapiObjects(
+        ((MachinePart.MACHINE, machine("v1beta2", {"providerID": "metal://1"})),),
+        node_name="far",
+        leftover_node=left.leftover_node,
+    )
+    refs = status_refs(scheduled_machine(), remote)
+    assert (refs.node.name, refs.node.uid, refs.provider_id) == ("far", "", "metal://1")
+    assert machine_ready_condition(scheduled_machine(), remote, make.now).status == "Unknown"
+
+
+def test_machine_without_a_status_points_to_its_cluster(make):
+    found = CapiObjects(((MachinePart.MACHINE, machine("v1beta2", {"clusterName": "home"})),))
+    assert 'is there a Cluster "home"' in machine_ready_condition(scheduled_machine(), found, make.now).message

@@ -1,0 +1,114 @@
+"""Tests for when a slot with a schedule can be claimed, and for the messages that explain why not."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduledMachineStatus
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules, effective_schedule
+
+TEN = datetime(2026, 3, 4, 10, tzinfo=UTC)
+NIGHT = datetime(2026, 3, 4, 23, tzinfo=UTC)
+WINDOWS = {"windows": [{"from": "09:00", "to": "18:00"}]}
+
+
+def office(schedule=None, name="office", created=TEN, *, deleting=False, **spec):
+    metadata = {"name": name, "uid": f"uid-{name}", "generation": 1, "creationTimestamp": created}
+    if deleting:
+        metadata["deletionTimestamp"] = TEN
+    return ScheduledMachine.model_validate(
+        {"metadata": metadata, "spec": {"slotRef": {"name": "m"}, "schedule": {**WINDOWS, **(schedule or {})}, **spec}}
+    )
+
+
+@pytest.fixture
+def slot_schedule():
+    return SlotSchedules(ScheduleStateCache())
+
+
+def test_slot_without_schedule_is_always_available(slot_schedule):
+    assert slot_schedule.closed_reason([], NIGHT) is None
+    assert (
+        slot_schedule.describe([], NIGHT),
+        slot_schedule.requires_machine([], NIGHT),
+        slot_schedule.next_change_at([], NIGHT),
+    ) == (
+        "",
+        False,
+        None,
+    )
+
+
+def test_slot_is_available_only_while_window_is_open(slot_schedule):
+    assert slot_schedule.closed_reason([office()], TEN) is None
+    closed = slot_schedule.closed_reason([office()], NIGHT)
+    assert closed.text == 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 UTC'
+    assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
+    assert slot_schedule.next_change_at([office()], TEN) == TEN.replace(hour=18)
+
+
+@pytest.mark.parametrize(
+    ("changes", "text"),
+    [
+        ({"killSwitch": True}, 'the kill switch of schedule "office" is on'),
+        ({"schedule": {"enabled": False}}, 'schedule "office" is switched off'),
+        (
+            {"schedule": {"timezone": "Berlin"}},
+            'schedule "office" cannot be read: spec.schedule.timezone: "Berlin" is no time zone: write "Europe/Berlin"',
+        ),
+        (
+            {"schedule": {"exceptions": [{"from": "2026-03-04", "reason": "stocktaking"}]}},
+            'schedule "office" has a day off (stocktaking): it opens Thu 5 Mar 09:00 UTC',
+        ),
+        (
+            {"schedule": {"exceptions": [{"from": "2026-03-04", "to": "2999-01-01"}]}},
+            'schedule "office" has a day off: no window is ahead',
+        ),
+    ],
+)
+def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
+    closed = slot_schedule.closed_reason([office(**changes)], TEN)
+    assert (closed.text, closed.killed) == (text, "killSwitch" in changes)
+
+
+def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):
+    always, on_demand = office(), office(name="other", mode="OnDemand")
+    assert slot_schedule.describe([always], TEN) == 'schedule "office" wants the machine until Wed 4 Mar 18:00 UTC'
+    assert slot_schedule.describe([on_demand], TEN) == 'schedule "other" lets others claim it until Wed 4 Mar 18:00 UTC'
+    assert [slot_schedule.requires_machine([machine], TEN) for machine in (always, on_demand)] == [True, False]
+    assert not slot_schedule.requires_machine([always], NIGHT)
+
+
+def test_oldest_schedule_that_is_not_being_deleted_applies():
+    old, new = office(name="b", created=TEN - timedelta(days=1)), office(name="a")
+    gone = office(name="c", created=TEN - timedelta(days=2), deleting=True)
+    for order in ([old, new, gone], [gone, new, old]):
+        assert effective_schedule(order) is old
+    assert effective_schedule([gone]) is None
+    same_age = [office(name="y"), office(name="x")]
+    assert effective_schedule(same_age).name == "x"
+
+
+@pytest.mark.parametrize(("skip_seconds", "due"), [(None, True), (-1, True), (0, True), (1, False)])
+def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(slot_schedule, skip_seconds, due):
+    until = None if skip_seconds is None else TEN + timedelta(seconds=skip_seconds)
+    machine = office().model_copy(update={"status": ScheduledMachineStatus(skip_until=until)})
+    assert (
+        slot_schedule.is_claim_due([machine], TEN),
+        slot_schedule.is_claim_due([machine], NIGHT),
+        slot_schedule.is_claim_due([], TEN),
+    ) == (
+        due,
+        False,
+        False,
+    )
+
+
+def test_disabled_schedule_has_no_next_opening(slot_schedule):
+    disabled = [office({"enabled": False})]
+    assert (slot_schedule.closed_reason(disabled, NIGHT).until, slot_schedule.next_change_at(disabled, NIGHT)) == (
+        None,
+        None,
+    )
+    assert slot_schedule.describe(disabled, TEN) == 'schedule "office" is switched off'

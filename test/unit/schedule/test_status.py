@@ -1,0 +1,245 @@
+"""The step, deadlines and status of a ScheduledMachine, given the time and the state of its machine."""
+
+from datetime import datetime, timedelta
+
+import pytest
+
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ClaimRef, ScheduledMachine
+from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
+from homelab_autoscaler.schedule.evaluation import evaluate_schedule
+from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
+from homelab_autoscaler.schedule.status import build_schedule_status
+from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
+
+READY = new_condition("MachineReady", True, "MachineReady", "up")
+BOOTING = new_condition("MachineReady", False, "MachineNotReady", "boots")
+RETURN_DELAYED = new_condition("Scheduled", False, "ReturnSpaced", "later")
+RUNNING = ObservedMachine(exists=True, may_run_pods=True, conditions=(READY,))
+STARTING = ObservedMachine(exists=True, conditions=(BOOTING,))
+STOPPING = ObservedMachine(exists=True, terminating=True, conditions=(BOOTING,))
+RECLAIMED = ObservedMachine(reclaimed=True)
+ABSENT = ObservedMachine()
+CLOSES, OPENS = "closes Wed 4 Mar 17:00 UTC", "opens Thu 5 Mar 09:00 UTC"
+DISABLED, KILLED, INVALID_ZONE = {"enabled": False}, {"killSwitch": True}, {"timezone": "Berlin"}
+DELETED = {"deletionTimestamp": "2026-03-04T09:30:00Z"}
+BY_RECLAIM = {"annotations": {ANNOTATION_RECLAIM_DISABLED: "uid/time"}}
+INVALID_ZONE_MESSAGE = 'spec.schedule.timezone: "Berlin" is no time zone: write "Europe/Berlin"'
+
+
+def at(time):
+    return time and datetime.fromisoformat(f"2026-03-04T{time}+00:00")
+
+
+def decide(time="10:00", seen=ABSENT, schedule=(), spec=(), metadata=(), **status):
+    """Evaluate a schedule from 09:00 to 17:00 with the default grace period and drain timeout of five minutes."""
+    hours = {"windows": [{"from": "09:00", "to": "17:00"}], **dict(schedule)}
+    machine = ScheduledMachine.model_validate(
+        {
+            "metadata": {"name": "m", "namespace": "lab", "generation": 2, **dict(metadata)},
+            "spec": {"slotRef": {"name": "m"}, "schedule": hours, **dict(spec)},
+            "status": {"observedGeneration": 2, **status},
+        }
+    )
+    return build_schedule_snapshot(machine, evaluate_schedule(machine, at(time)), seen, at(time))
+
+
+def conditions(reported):
+    return {entry["type"]: f"{entry['status']} {entry['reason']}" for entry in reported.status["conditions"]}
+
+
+def claimed(call):
+    return ObservedMachine(exists=True, refs=MachineRefs(claim=ClaimRef(name="c", uid="u", call=call)))
+
+
+@pytest.mark.parametrize(
+    ("given", "step", "until"),
+    [
+        ({"seen": ObservedMachine(released_at=at("09:30"))}, "wait", "17:00"),
+        ({"seen": ObservedMachine(released_at=at("09:30")), "observedGeneration": 1}, "create", None),
+        ({"skipUntil": at("10:00:01")}, "wait", "10:00:01"),
+        ({"skipUntil": at("10:00")}, "create", None),
+        ({"skipUntil": at("09:59")}, "create", None),
+        ({"skipUntil": at("17:00"), "seen": claimed("Manual")}, "serve", None),
+        ({"skipUntil": at("17:00"), "seen": claimed("IncreaseSize")}, "serve", "17:00"),
+    ],
+)
+def test_skip_lasts_until_window_end_spec_change_or_manual_claim(given, step, until):
+    found = decide(**given)
+    assert (found.rule.action, found.timestamps.skip_until) == (step, at(until))
+
+
+@pytest.mark.parametrize(
+    ("time", "given", "recorded", "started", "new", "in_grace", "cause", "drain_from"),
+    [
+        ("17:00", {}, None, "17:00", True, True, "window", "17:05"),
+        ("17:04:59", {}, "17:00", "17:00", False, True, "window", "17:05"),
+        ("17:05", {}, "17:00", "17:00", False, False, "window", "17:05"),
+        ("17:06", {}, "17:00", "17:00", False, False, "window", "17:05"),
+        ("17:00", {"seen": STARTING}, None, "17:00", True, False, "window", "17:00"),
+        ("17:06", {"seen": STOPPING}, "17:00", "17:00", False, False, "window", "17:00"),
+        ("10:00", {"seen": STOPPING}, None, None, False, False, "window", "10:00"),
+        ("10:00", {}, "09:30", None, False, False, "window", "10:00"),
+        ("10:00:00.5", {"spec": KILLED}, None, "10:00", True, False, "kill-switch", "10:00"),
+        ("10:00", {"spec": KILLED, "seen": ABSENT}, None, None, False, False, "kill-switch", "10:00"),
+        ("10:00", {"metadata": DELETED}, "09:30", "09:30", False, False, "deletion", "09:30"),
+    ],
+)
+def test_shutdown_keeps_start_time_and_only_window_end_gives_grace_period(
+    time, given, recorded, started, new, in_grace, cause, drain_from
+):
+    found = decide(time, **{"seen": RUNNING, **given}, shutdownStartedAt=at(recorded))
+    assert (found.timestamps.shutdown_started_at, found.has_unrecorded_shutdown, found.in_grace_period) == (
+        at(started),
+        new,
+        in_grace,
+    )
+    assert (found.removal.cause, found.removal.drain_start) == (cause, at(drain_from))
+    assert found.removal.drain_timeout == timedelta(minutes=0 if cause == "kill-switch" else 5)
+
+
+STATES = {
+    "window open": ({}, "Pending ScheduleActive", "True WindowOpen", "False ScheduleActive", CLOSES),
+    "slot busy": (
+        {"seen": ObservedMachine(conditions=(BOOTING,))},
+        *("Pending ScheduleActive", "True WindowOpen", "False MachineNotReady", f"boots; {CLOSES}"),
+    ),
+    "booting": (
+        {"seen": STARTING},
+        *("Active MachineCreated", "True WindowOpen", "False MachineNotReady", f"boots; {CLOSES}"),
+    ),
+    "overridden": (
+        {"seen": RUNNING, "metadata": {"annotations": {ANNOTATION_OVERRIDE: "2099-01-01T00:00:00Z/on"}}},
+        *("Active MachineCreated", "True Overridden", "True MachineReady", "up; open without an end"),
+    ),
+    "grace period": (
+        {"time": "17:00", "seen": RUNNING},
+        *("ShuttingDown GracePeriodActive", "False OutsideWindow", "False GracePeriodActive"),
+        "the machine leaves: work may end until Wed 4 Mar 17:05 UTC; up",
+    ),
+    "no grace period": (
+        {"time": "17:00", "seen": STARTING},
+        *("ShuttingDown GracePeriodActive", "False OutsideWindow", "False GracePeriodActive"),
+        "the machine leaves: boots",
+    ),
+    "deleted": (
+        {"seen": RUNNING, "metadata": DELETED},
+        *("ShuttingDown Deleted", "True WindowOpen", "False Deleted", "the machine leaves: up"),
+    ),
+    "skipped": (
+        {"skipUntil": at("17:00")},
+        *("Inactive ScheduleInactive", "False EndedByHand", "False ScheduleInactive"),
+        "no machine is asked for: again Wed 4 Mar 17:00 UTC: its claim was ended",
+    ),
+    "reclaim requested": (
+        {"seen": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},
+        *("EmergencyRemove EmergencyReclaim", "True WindowOpen", "False EmergencyReclaim", CLOSES),
+    ),
+    "reclaimed": (
+        {"seen": RECLAIMED, "skipUntil": at("17:00")},
+        *("EmergencyRemove EmergencyReclaim", "False HeldByHand", "False EmergencyReclaim"),
+        f"{CLOSES}; its owner has the machine",
+    ),
+    "reclaimed outside the window": (
+        {
+            "time": "18:00",
+            "seen": ObservedMachine(exists=True, terminating=True, reclaimed=True, conditions=(RETURN_DELAYED,)),
+        },
+        *("Inactive ScheduleInactive", "False OutsideWindow", "False ScheduleInactive"),
+        f"no machine is asked for: {OPENS}",
+    ),
+    "return delayed": (
+        {"seen": ObservedMachine(reclaimed=True, conditions=(RETURN_DELAYED,))},
+        *("EmergencyRemove EmergencyReclaim", "False ReturnSpaced", "False EmergencyReclaim", "later"),
+    ),
+    "disabled": (
+        {"schedule": DISABLED},
+        *("Disabled ScheduleDisabled", "False ScheduleDisabled", "False ScheduleDisabled"),
+        "the schedule is switched off: set spec.schedule.enabled to true to follow it",
+    ),
+    "disabled by a manual reclaim": (
+        {"schedule": DISABLED, "metadata": BY_RECLAIM, "reclaim": {"byHand": True, "reason": "games"}},
+        *("Disabled ScheduleDisabled", "False EmergencyReclaimDisabledSchedule", "False ScheduleDisabled"),
+        (
+            "no machine is asked for: never: switched off by emergency reclaim (games). To follow it again: "
+            "homelab-autoscaler return sm/m --namespace lab"
+        ),
+    ),
+    "disabled by a reclaim that is not recorded yet": (
+        {"schedule": DISABLED, "metadata": BY_RECLAIM},
+        *("Disabled ScheduleDisabled", "False EmergencyReclaimDisabledSchedule", "False ScheduleDisabled"),
+        "the schedule is switched off: set spec.schedule.enabled to true to follow it",
+    ),
+    "day off": (
+        {"schedule": {"exceptions": [{"from": "2026-03-04"}]}},
+        *("Inactive ScheduleInactive", "False ExceptionDay", "False ScheduleInactive"),
+        f"no machine is asked for: {OPENS}, after a day off",
+    ),
+    "kill switch": (
+        {"spec": KILLED},
+        *("Terminated KillSwitchActivated", "False KillSwitch", "False KillSwitchActivated"),
+        "the kill switch keeps the machine away: set spec.killSwitch to false to bring it back",
+    ),
+    "unreadable": (
+        {"schedule": INVALID_ZONE},
+        "Error InvalidSpec",
+        "Unknown InvalidSpec",
+        "False InvalidSpec",
+        INVALID_ZONE_MESSAGE,
+    ),
+}
+
+
+@pytest.mark.parametrize("state", STATES)
+def test_status_reports_phase_conditions_and_message(state):
+    given, phase, scheduled, ready, message = STATES[state]
+    reported = build_schedule_status(decide(**given), BackendResult())
+    found = conditions(reported)
+    assert (f"{reported.phase} {reported.reason}", found["Scheduled"], found["Ready"]) == (phase, scheduled, ready)
+    assert reported.message == message
+    assert found["SpecValid"] == ("False InvalidSpec" if state == "unreadable" else "True Valid")
+
+
+@pytest.mark.parametrize(
+    ("given", "reason", "expected"),
+    [
+        ({}, None, "MachineCreationFailed"),
+        ({}, "KindNotServed", "KindNotServed"),
+        ({"schedule": {"daysOfWeek": ["mon"]}}, None, "InvalidSpec"),
+        ({"seen": RUNNING, "time": "18:00"}, None, "MachineDeletionFailed"),
+    ],
+)
+def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expected):
+    reported = build_schedule_status(decide(**given), BackendResult(error="denied", reason=reason))
+    assert (reported.phase, reported.reason, reported.message) == ("Error", expected, "denied")
+
+
+@pytest.mark.parametrize(
+    ("given", "activation", "cleanup"),
+    [
+        ({"time": "08:00"}, "2026-03-04T09:00:00Z", None),
+        ({}, "2026-03-05T09:00:00Z", "2026-03-04T17:00:00Z"),
+        ({"time": "17:00", "seen": RUNNING}, "2026-03-05T09:00:00Z", "2026-03-04T17:05:00Z"),
+        ({"schedule": DISABLED}, None, None),
+        ({"spec": KILLED}, None, None),
+    ],
+)
+def test_next_activation_and_cleanup_are_set_only_while_schedule_applies(given, activation, cleanup):
+    status = build_schedule_status(decide(**given), BackendResult()).status
+    assert (status.get("nextActivation"), status.get("nextCleanup")) == (activation, cleanup)
+
+
+def test_status_keeps_history_and_drops_conditions_that_no_longer_apply():
+    earlier = {"status": "True", "reason": "Valid", "message": "", "lastTransitionTime": at("08:00")}
+    found = decide(
+        lastScheduledTime=at("09:00"),
+        reclaim={"reason": "games"},
+        conditions=[{"type": "SpecValid", **earlier}, {"type": "MachineReady", **earlier}],
+    )
+    status = build_schedule_status(found, BackendResult()).status
+    assert (status["lastScheduledTime"], status["reclaim"]["reason"]) == ("2026-03-04T09:00:00Z", "games")
+    assert {entry["type"]: entry["lastTransitionTime"] for entry in status["conditions"]} == {
+        "SpecValid": "2026-03-04T08:00:00Z",
+        "Scheduled": "2026-03-04T10:00:00Z",
+        "Ready": "2026-03-04T10:00:00Z",
+    }

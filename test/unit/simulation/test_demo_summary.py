@@ -1,0 +1,92 @@
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+from rich.console import Console
+
+from homelab_api.v2alpha1 import Node
+from homelab_simulation.demo.summary import manager_writes, parse_ledger, phase_spans, timeline, timeline_bar
+
+START = datetime(2026, 1, 1, 12, tzinfo=UTC)
+
+
+def at(seconds):
+    return START + timedelta(seconds=seconds)
+
+
+def slot(*transitions):
+    return Node.from_json(
+        {
+            "metadata": {"name": "rack-1", "namespace": "default"},
+            "spec": {
+                "kubernetesNodeName": "rack-1",
+                "startupPodSpec": {"image": "a"},
+                "shutdownPodSpec": {"image": "a"},
+            },
+            "status": {
+                "recentTransitions": [{"at": at(second).isoformat(), "to": phase} for second, phase in transitions],
+            },
+        }
+    )
+
+
+def test_each_span_lasts_until_the_next_transition_or_the_end():
+    parts = phase_spans(slot((0, "off"), (4, "booting"), (10, "ready")), at(20))
+
+    assert [(part.phase, part.seconds) for part in parts] == [("off", 4), ("booting", 6), ("ready", 10)]
+
+
+def test_timeline_is_drawn_to_scale():
+    parts = phase_spans(slot((0, "off"), (5, "ready")), at(10))
+
+    assert timeline_bar(parts, at(0), at(10), width=10).plain == "·····█████"
+
+
+def test_very_short_phase_gets_one_timeline_cell():
+    parts = phase_spans(slot((0, "off"), (5, "ready"), (9.95, "draining")), at(10))
+
+    assert timeline_bar(parts, at(0), at(10), width=10).plain == "·····████▓"
+
+
+def test_slot_without_transitions_is_omitted_from_timeline():
+    console = Console(width=100)
+    with console.capture() as text:
+        console.print(timeline([slot()]))
+
+    assert phase_spans(slot(), at(1)) == []
+    assert "rack-1" not in text.get()
+
+
+def test_power_ledger_is_parsed_from_json_lines():
+    text = (
+        '{"time": "2026-01-01T12:00:01.000000Z", "machine": "rack-1", "command": "on", "sender": "j", '
+        '"result": "accepted"}\n\n'
+    )
+
+    [entry] = parse_ledger(text)
+
+    assert (entry.time, entry.machine, entry.command, entry.sender, entry.result) == (
+        at(1),
+        "rack-1",
+        "on",
+        "j",
+        "accepted",
+    )
+
+
+def test_write_count_excludes_other_clients_leases_and_events():
+    def write(resource, agent="homelab-autoscaler", group=""):
+        return {"resource": resource, "agent": agent, "group": group}
+
+    counted = manager_writes(
+        [
+            write("nodeclaims", group="infra.homecluster.dev"),
+            write("nodes", group="infra.homecluster.dev"),
+            write("nodes"),
+            write("leases", group="coordination.k8s.io"),
+            write("events"),
+            write("pods", agent="kubectl"),
+        ]
+    )
+
+    assert counted == {"nodeclaims.infra.homecluster.dev": 1, "nodes.infra.homecluster.dev": 1, "nodes": 1}

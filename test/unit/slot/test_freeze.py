@@ -1,0 +1,191 @@
+"""Parsing of a pool's freeze annotation, and how a freeze pauses claim deadlines."""
+
+from datetime import timedelta
+
+import pytest
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.lifecycle.jobs.unsuspend import rejection_reason
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.slot.freeze import (
+    ClaimPause,
+    FreezeAnnotation,
+    FreezeCause,
+    find_active_freeze,
+    timer_start_after_freeze,
+    updated_claim_pause,
+)
+
+
+@pytest.fixture
+def make_pool():
+    def made(value=None):
+        annotations = {} if value is None else {names.ANNOTATION_FREEZE: value}
+        return Group.from_json(
+            {"metadata": {"name": "rack", "namespace": "lab", "annotations": annotations}, "spec": {}}
+        )
+
+    return made
+
+
+@pytest.fixture
+def make_frozen_pool(make_pool, make):
+    """Return a builder for a pool that is frozen between two times, given in seconds."""
+    return lambda since, until: make_pool(FreezeAnnotation(make.at(until), make.at(since), "router").serialize())
+
+
+def pending_claim(make, deadline=600, pause=None, **how):
+    annotations = {names.ANNOTATION_STOOD_STILL: pause.serialize()} if pause else {}
+    at = format_time(make.at(deadline)) if deadline is not None else None
+    return make.claim(spec={"deadlineAt": at}, annotations=annotations, **how)
+
+
+def test_freeze_round_trips_through_annotation(make, make_pool):
+    freeze = FreezeAnnotation(make.at(60), make.at(0), 'the "new" breaker, größer')
+    assert FreezeAnnotation.read(make_pool(freeze.serialize())) == freeze
+
+
+@pytest.mark.requirement("FREEZE-10")
+def test_freeze_ends_exactly_at_its_end_time(make, make_frozen_pool):
+    group = make_frozen_pool(0, 60)
+    assert find_active_freeze(group, make.at(59.9)).message == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
+    assert find_active_freeze(group, make.at(60)) is None
+    assert find_active_freeze(group, make.at(61)) is None
+    assert find_active_freeze(None, make.at(0)) is None
+
+
+@pytest.mark.parametrize(
+    "value",
+    ["", "soon", "12", "null", "[1]", "{}", '{"until": "18:00"}', '{"until": "2026-03-04T18:00:00"}', "[" * 99999],
+)
+def test_invalid_annotation_freezes_pool_and_is_quoted(make, make_pool, value):
+    found = find_active_freeze(make_pool(value), make.at(0))
+    assert (found.cause, found.until) == (FreezeCause.UNREADABLE, None)
+    assert value[:100] in found.message
+    assert len(found.message) < 500
+
+
+def test_freeze_reason_is_reduced_to_one_short_line(make, make_pool):
+    text = find_active_freeze(
+        make_pool(FreezeAnnotation(make.at(60), reason="a\nb\x1b[31m" + "x" * 5000).serialize()), make.at(0)
+    ).message
+    assert text.isprintable()
+    assert len(text) < 500
+
+
+def test_dry_run_freezes_every_pool(make, make_pool):
+    assert find_active_freeze(make_pool(), make.at(0), dry_run=True).cause is FreezeCause.DRY_RUN
+    assert find_active_freeze(None, make.at(0), dry_run=True).cause is FreezeCause.DRY_RUN
+
+
+@pytest.mark.requirement("FREEZE-1")
+@pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
+def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool, operation):
+    boots = operation is Operation.START_NODE
+    claim = make.claim(phase="booting" if boots else "ready", committed=True, marked=not boots)
+    job = make.job("startup" if boots else "shutdown", suspended=True)
+    node = None if boots else make.node()
+
+    def asked(group, at=10):
+        return rejection_reason(
+            make.snapshot(claim, jobs=[job], node=node, group=group, at=at), operation, claim.uid, job.uid
+        )
+
+    assert asked(None) == ""
+    assert asked(make_frozen_pool(0, 60)) == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
+    assert asked(make_frozen_pool(0, 60), at=60) == ""
+
+
+def deadline_pause(claim, group, now):
+    return updated_claim_pause(claim, group, find_active_freeze(group, now), now)
+
+
+@pytest.mark.requirement("FREEZE-4")
+def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_pool):
+    found = deadline_pause(pending_claim(make, 600), make_frozen_pool(100, 1000), make.at(130))
+    assert found == ClaimPause(make.at(1000), timedelta(seconds=500))
+    assert found.deadline == make.at(1500)
+    after = pending_claim(make, 1500, found)
+    for now in (140, 999, 1001, 1499):
+        assert deadline_pause(after, make_frozen_pool(100, 1000), make.at(now)) is None, "written once"
+
+
+def test_claim_created_during_freeze_gets_full_time_afterwards(make, make_frozen_pool):
+    found = deadline_pause(pending_claim(make, 900, created=200), make_frozen_pool(100, 1000), make.at(201))
+    assert found == ClaimPause(make.at(1000), timedelta(seconds=700))
+
+
+def test_early_unfreeze_moves_deadline_earlier(make, make_pool, make_frozen_pool):
+    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
+    for group in (make_pool(), make_frozen_pool(100, 400)):
+        assert deadline_pause(claim, group, make.at(400)) == ClaimPause(make.at(400), timedelta(seconds=500))
+
+
+def test_extending_freeze_preserves_remaining_time(make, make_frozen_pool):
+    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(claim, make_frozen_pool(100, 3000), make.at(900)) == ClaimPause(
+        make.at(3000), timedelta(seconds=500)
+    )
+    assert deadline_pause(claim, make_frozen_pool(100, 3000), make.at(1200)) == ClaimPause(
+        make.at(3000), timedelta(seconds=500)
+    )
+
+
+def test_deadline_keeps_running_between_two_freezes(make, make_frozen_pool):
+    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(claim, make_frozen_pool(1200, 3000), make.at(1201)) == ClaimPause(
+        make.at(3000), timedelta(seconds=300)
+    )
+
+
+def test_freeze_noticed_only_after_its_end_still_extends_deadline(make, make_frozen_pool):
+    assert deadline_pause(pending_claim(make, 600), make_frozen_pool(100, 1000), make.at(1200)).deadline == make.at(
+        1500
+    )
+    assert (
+        deadline_pause(pending_claim(make, 1600, created=1000), make_frozen_pool(100, 1000), make.at(1200)) is None
+    ), "the claim was created after the freeze"
+    assert deadline_pause(pending_claim(make, 1700, created=1100), make_frozen_pool(100, 1000), make.at(1200)) is None
+
+
+def test_deadline_missed_before_freeze_is_not_extended(make, make_frozen_pool):
+    assert deadline_pause(pending_claim(make, 90), make_frozen_pool(100, 1000), make.at(130)) is None
+
+
+def test_freeze_adds_no_deadline_to_claim_without_one(make, make_frozen_pool):
+    found = deadline_pause(pending_claim(make, None), make_frozen_pool(100, 1000), make.at(130))
+    assert (found.until, found.deadline) == (make.at(1000), None)
+
+
+def test_open_ended_freeze_is_recorded_once_and_ends_with_annotation(make, make_pool):
+    found = deadline_pause(pending_claim(make, 600), make_pool("?"), make.at(100))
+    claim = pending_claim(make, 999, found)
+    assert deadline_pause(claim, make_pool("?"), make.at(86400)) is None
+    assert deadline_pause(claim, make_pool(), make.at(86400)) == ClaimPause(make.at(86400), timedelta(seconds=500))
+
+
+@pytest.mark.parametrize("value", ["", "x", "[]", "{}", '{"until": 3}', '{"until": "2026-03-04T18:00:00"}'])
+def test_invalid_pause_annotation_on_claim_is_ignored(make, make_frozen_pool, value):
+    claim = make.claim(annotations={names.ANNOTATION_STOOD_STILL: value})
+    assert ClaimPause.read(claim) is None
+    assert deadline_pause(claim, make_frozen_pool(100, 1000), make.at(130)).until == make.at(1000)
+
+
+def test_timeout_counts_from_end_of_latest_freeze(make, make_pool, make_frozen_pool):
+    claim = pending_claim(make, 1500, ClaimPause(make.at(300)))
+    assert timer_start_after_freeze(make.at(0), claim, make_pool(), make.at(400)) == make.at(300)
+    assert timer_start_after_freeze(make.at(0), claim, make_pool(), make.at(200)) == make.at(200), (
+        "the freeze has just ended early"
+    )
+    assert timer_start_after_freeze(make.at(0), claim, make_frozen_pool(0, 350), make.at(400)) == make.at(350)
+    assert timer_start_after_freeze(make.at(390), claim, make_frozen_pool(0, 350), make.at(400)) == make.at(390)
+    assert timer_start_after_freeze(make.at(0), None, None, make.at(400)) == make.at(0)
+
+
+def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_for_seven_days(make, make_pool):
+    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(claim, make_pool("?"), make.at(1200)) == ClaimPause(
+        make.at(1200 + 604_800), timedelta(seconds=300)
+    )

@@ -1,0 +1,63 @@
+"""Reclaim requests in the annotations of a Kubernetes Node."""
+
+import pytest
+
+from homelab_api import names
+from homelab_autoscaler.slot.reclaim_request import (
+    HandledReclaimRequest,
+    is_created_in_return_grace,
+    last_handled_request,
+    pending_reclaim_request,
+    read_reclaim_request,
+)
+
+
+def node_with_request(make, **annotations):
+    values = {"requested": "true", "requested-at": "2026-03-04T09:00:00Z", **annotations}
+    return make.node(annotations={f"5spot.finos.org/reclaim-{key}": value for key, value in values.items()})
+
+
+def test_request_requires_the_literal_true_and_has_a_default_reason(make):
+    assert read_reclaim_request(None) is read_reclaim_request(node_with_request(make, requested="True")) is None
+    plain, manual = (
+        read_reclaim_request(node_with_request(make)),
+        read_reclaim_request(node_with_request(make, reason=" game ", **{"by-hand": "true"})),
+    )
+    assert (plain.reason, plain.manual, manual.reason, manual.manual) == ("no reason given", False, "game", True)
+
+
+@pytest.mark.parametrize(
+    ("text", "valid"),
+    [
+        ("0001-01-01T00:00:00Z", True),
+        ("2026-03-04T09:00:00", False),
+        ("2026-03-04T09:00:00." + "0" * 43 + "Z", True),
+        ("2026-03-04T09:00:00." + "0" * 44 + "Z", False),
+        ("now", False),
+        ("", False),
+    ],
+)
+def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, valid):
+    assert read_reclaim_request(node_with_request(make, **{"requested-at": text})).has_timestamp is valid
+
+
+@pytest.mark.parametrize(
+    ("commands", "handled", "waits"),
+    [
+        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
+        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r", taken_by_schedule=True), True),
+        (["steam"], HandledReclaimRequest("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
+        ([], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
+    ],
+)
+def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, waits):
+    annotations = {names.ANNOTATION_LAST_RECLAIM: handled.serialize()}
+    slot = make.slot(spec={"killIfCommands": commands}, metadata={"annotations": annotations})
+    assert last_handled_request(slot) == handled
+    assert (pending_reclaim_request(node_with_request(make), slot, []) is not None) is waits
+
+
+def test_claim_follows_a_return_if_it_was_created_by_the_end_of_the_return_period(make):
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.now.isoformat()}})
+    assert [is_created_in_return_grace(make.claim(created=at), slot) for at in (-1, 0, 1)] == [True, True, False]
+    assert not is_created_in_return_grace(make.claim(), make.slot())

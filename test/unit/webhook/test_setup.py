@@ -1,0 +1,104 @@
+"""Registration of the webhook handlers, and their behavior with unsynced or stale caches."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from homelab_autoscaler.pod_policy import PodPolicy
+from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime.client.client import ObjectList
+from homelab_autoscaler.runtime.testing import FakeClock
+from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
+from homelab_autoscaler.webhook.handlers import PATH_CLAIMS, PATH_GROUPS, PATH_RECLAIMS, PATH_SLOTS, build_handlers
+
+
+class FakeClient:
+    """A fake API client that serves the given objects."""
+
+    def __init__(self, *held):
+        self.objects = held
+
+    def get(self, kind, name, namespace=None):
+        for obj in self.objects:
+            if isinstance(obj, kind) and (obj.namespace, obj.name) == (namespace, name):
+                return obj
+        raise NotFoundError(f"{name} not found")
+
+    def list(self, kind, namespace=None, *, field_selector=None):
+        return ObjectList([obj for obj in self.objects if isinstance(obj, kind)], "1")
+
+
+class EmptyCacheManager:
+    """A fake manager with empty caches. `missing` names the caches that have not synced yet."""
+
+    def __init__(self, *missing, held=()):
+        self.missing = missing
+        self.client = FakeClient(*held)
+        self.cache = self
+        self.clock = FakeClock()
+
+    def lister(self, kind):
+        return self
+
+    def unsynced(self):
+        return list(self.missing)
+
+    def get(self, name, namespace=None):
+        return None
+
+    def by_index(self, index, value):
+        return []
+
+
+def judges(manager, namespace=None):
+    return build_handlers(manager, PodPolicy(), "manager", namespace, by_slot="s", by_node="n", by_group="g")
+
+
+@pytest.mark.requirement("CHANGE-13")
+def test_webhook_configuration_lists_every_handler_path():
+    shipped = Path(__file__).parents[3] / "config" / "webhook"
+    documents = [entry for path in shipped.glob("*.yaml") for entry in yaml.safe_load_all(path.read_text())]
+    (configuration,) = [entry for entry in documents if entry["kind"] == "ValidatingWebhookConfiguration"]
+    paths = [webhook["clientConfig"]["service"]["path"] for webhook in configuration["webhooks"]]
+    assert sorted(paths) == sorted(judges(EmptyCacheManager()))
+
+
+def create_request(body, namespace="lab"):
+    return AdmissionRequest(uid="1", operation="CREATE", namespace=namespace, user="alice", object=body)
+
+
+@pytest.mark.parametrize("path", [PATH_CLAIMS, PATH_SLOTS, PATH_GROUPS, PATH_RECLAIMS])
+def test_handler_raises_until_caches_are_synced(make, path):
+    with pytest.raises(NotReadyError, match="nodes"):
+        judges(EmptyCacheManager("nodes"))[path](create_request(make.claim().to_json()))
+
+
+def test_object_in_unwatched_namespace_is_allowed_with_warning(make):
+    elsewhere = judges(EmptyCacheManager(), "lab")[PATH_CLAIMS](create_request(make.claim().to_json(), "aside"))
+    assert elsewhere.allowed
+    (warning,) = elsewhere.warnings
+    assert 'serves namespace "lab" only' in warning
+    assert not judges(EmptyCacheManager(), "lab")[PATH_CLAIMS](create_request(make.claim().to_json())).allowed
+
+
+def test_slot_missing_only_from_cache_does_not_cause_denial(make):
+    slot = make.slot()
+    claim = make.claim()
+    assert judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(claim.to_json())).allowed
+
+
+def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):
+    slot = make.slot()
+
+    class Late(EmptyCacheManager):
+        def get(self, name, namespace=None):
+            return slot
+
+        def by_index(self, index, value):
+            return [make.claim("yesterday")] if index == "s" else []
+
+    fresh = make.claim("today").to_json()
+    assert judges(Late(held=[slot]))[PATH_CLAIMS](create_request(fresh)).allowed
+    held = [slot, make.claim("yesterday")]
+    assert not judges(Late(held=held))[PATH_CLAIMS](create_request(fresh)).allowed
