@@ -1,0 +1,140 @@
+"""What the lifecycle functions share: API access, the clock, settings and the state that is kept in memory."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Protocol
+
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_autoscaler.claim.status import ClaimStatusWriter
+from homelab_autoscaler.energy.metering import Metering
+from homelab_autoscaler.lifecycle.api_denials import ApiDenials
+from homelab_autoscaler.lifecycle.jobs.client import JobClient
+from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN
+from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.lifecycle.lock import SlotLocks
+from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown, PowerConditionTracker
+from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
+from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
+from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+from homelab_autoscaler.lifecycle.snapshot_readers import (
+    INDEX_NODE_NAME,
+    CachedSnapshotReader,
+    UncachedSnapshotReader,
+)
+from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
+from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
+from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Manager
+    from homelab_autoscaler.settings import Settings
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LifecycleOptions:
+    """Installation-specific options of the lifecycle. Timeouts and limits are in `Settings`.
+
+    Attributes:
+        namespace: The only namespace whose pools are watched. None watches all namespaces.
+        jobs: Defaults for lifecycle Jobs.
+        own_node: The node that runs this manager, which must not be powered off.
+        dry_run: Report what would be done without touching any machine.
+    """
+
+    namespace: str | None = None
+    jobs: JobOptions = field(default_factory=JobOptions)
+    own_node: str = ""
+    dry_run: bool = False
+
+
+class ScheduleLookup(Protocol):
+    """What the lifecycle needs to know about a slot's schedule. The `schedule` package is a higher layer."""
+
+    def requires_machine(self, slot: Node) -> bool:
+        """Return whether a schedule currently requests the slot's machine."""
+
+    def is_claim_due(self, slot: Node) -> bool:
+        """Return whether a schedule is about to create a claim for the slot."""
+
+    def is_closed(self, slot: Node) -> bool:
+        """Return whether the slot has a schedule whose window is closed."""
+
+
+class Dependencies:
+    """The objects that a manager creates once and passes to every lifecycle function.
+
+    The manager's informers must be registered first, with the indexes that `controllers.setup` adds.
+    """
+
+    def __init__(
+        self, manager: Manager, settings: Settings, options: LifecycleOptions, schedules: ScheduleLookup
+    ) -> None:
+        client, cache, clock, recorder = manager.client, manager.cache, manager.clock, manager.recorder
+        self.client, self.cache, self.clock, self.recorder = client, cache, clock, recorder
+        self.settings, self.schedules, self.own_node = settings, schedules, options.own_node
+        self.started_at = clock.now()
+        self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
+        self.job_options = replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN))
+
+        # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
+        self.denials = ApiDenials(clock, settings.finalizer_poll, settings.idle_resync)
+        client.on_answer(self.denials.observe)
+        cache.on_failure(self.denials.observe_watch_error)
+        self.heartbeats = HeartbeatTracker(client, clock, settings.lease_silence)
+        self.pods = JobPodInspector(client, settings)
+        self.power_status = PowerConditionTracker(self.pods)
+        self.metering = Metering(cache, self.pods, manager.leadership)
+        self.unlaunched = UnlaunchedStartups()
+
+        # Readers.
+        self.identities = MachineIdentifier.from_cache(cache)
+        readers = (self.heartbeats, clock, settings.off_settle, self.identities)
+        self.snapshots = CachedSnapshotReader(cache, *readers, dry_run=options.dry_run)
+        self.uncached_snapshots = UncachedSnapshotReader(client, *readers, dry_run=options.dry_run)
+        self.device_cooldown = DeviceCooldown(cache.lister(Job), settings.device_pause)
+
+        # Writers, one for each kind of object.
+        self.claim_status = ClaimStatusWriter(client, recorder, clock, self.metering.claim_energy)
+        self.slot_status = SlotStatusWriter(client, settings, self.metering)
+        self.locks = SlotLocks(client, clock, manager.leadership, settings.lock_timeout, settings.lock_hold_limit)
+        self.jobs = JobClient(client, clock, settings)
+        self.node_patcher = NodeWriter(client)
+        self.evictor = PodEvictor(client, clock, settings.drain_pass)
+
+        # Parts of startup and shutdown that more than one controller uses.
+        volumes = VolumeReader(client)
+        self.drainer = ShutdownDrainer(self.node_patcher, self.evictor, volumes, recorder, settings)
+        self.node_deleter = NodeDeleter(self.node_patcher, volumes, recorder, settings)
+        self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
+        self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
+
+    def soon(self, now: datetime) -> datetime:
+        """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""
+        return now + timedelta(seconds=self.settings.drain_pass)
+
+    def later(self, now: datetime) -> datetime:
+        """Return the requeue time for a change that may cause no watch event."""
+        return now + timedelta(seconds=self.settings.finalizer_poll)
+
+    def slots_for_node(self, node_name: str) -> list[Node]:
+        """Return the slots that name this Kubernetes Node."""
+        return self.slots.by_index(INDEX_NODE_NAME, node_name)
+
+    def pool_node_names(self) -> list[str]:
+        """Return the nodes that may be powered off, which lifecycle Jobs must avoid.
+
+        The manager's node is left out if it is protected. It may be the only node where Jobs can run.
+        """
+        stays_on = not any(slot.spec.allow_control_plane for slot in self.slots_for_node(self.own_node))
+        return [name for name in self.slots.index_values(INDEX_NODE_NAME) if not (stays_on and name == self.own_node)]
