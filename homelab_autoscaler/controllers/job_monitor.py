@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from datetime import datetime
 
-    from homelab_autoscaler.lifecycle.monitor import OperationMonitor
     from homelab_autoscaler.runtime import Clock
 
 T = TypeVar("T", bound=KubeObject)
@@ -36,12 +35,12 @@ class JobMonitorReconciler:
     """Reconciles the slots that have an operation in progress.
 
     Args:
-        monitor: Advances an operation by one step.
+        monitor: Checks the operation of the slot with this namespace and name. Returns when to check again, or None.
         clock: The manager's clock.
         poll_interval: Maximum seconds between two steps.
     """
 
-    def __init__(self, monitor: OperationMonitor, clock: Clock, poll_interval: float) -> None:
+    def __init__(self, monitor: Callable[[str, str], datetime | None], clock: Clock, poll_interval: float) -> None:
         self._monitor = monitor
         self._clock = clock
         self._poll_interval = poll_interval
@@ -79,7 +78,7 @@ class JobMonitorReconciler:
         with self._lock:
             self._tracked.add(request)
         try:
-            requeue_at = self._monitor.step(request.namespace, request.name)
+            requeue_at = self._monitor(request.namespace, request.name)
         except LockHeldError as error:
             return self._requeue_at(error.until)
         if requeue_at is not None:
@@ -91,3 +90,21 @@ class JobMonitorReconciler:
     def _requeue_at(self, at: datetime) -> Result:
         seconds = (at - self._clock.now()).total_seconds()
         return Result(requeue_after=min(self._poll_interval, max(MIN_RETRY_DELAY, seconds)))
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> JobMonitorReconciler:
+    """Register the Job monitor controller with the manager. Return it, so that slots can be handed to it."""
+    reconciler = JobMonitorReconciler(partial(monitor_operation, deps), deps.clock, deps.settings.monitor_poll)
+    mappers, namespace, tracked = deps.mappers, deps.options.namespace, reconciler.only_tracked
+    controller = (
+        ControllerBuilder(manager, "operation")
+        .watches(Node, tracked(mappers.slot), namespace=namespace, quick=True)
+        .watches(NodeClaim, tracked(mappers.slot_of_claim), namespace=namespace, quick=True)
+        .watches(CoreNode, tracked(mappers.slots_of_node), quick=True)
+        .watches(Job, tracked(mappers.slot_of_job), namespace=namespace, quick=True)
+        .watches(NodeReclaim, tracked(mappers.slot_of_reclaim), namespace=namespace, quick=True)
+        .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
+        .complete(deps.with_denial_reporting(reconciler, "operation", slot_denial_key))
+    )
+    reconciler.attach(controller.enqueue)
+    return reconciler

@@ -29,20 +29,6 @@ _CLAIM_CONDITION_TYPES: Final = {
 }
 
 
-class OperationBlockedError(Exception):
-    """An operation cannot start yet. Any partial work has been rolled back.
-
-    Attributes:
-        condition: The slot condition that explains the wait.
-        until: When to retry.
-    """
-
-    def __init__(self, slot_condition: Condition, until: datetime) -> None:
-        super().__init__(slot_condition.message)
-        self.condition = slot_condition
-        self.until = until
-
-
 def locked(error: LockHeldError) -> Condition:
     """Return the condition for an operation that is blocked by another operation's lock."""
     if not error.lock.unreadable:

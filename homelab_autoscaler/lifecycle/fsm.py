@@ -1,88 +1,190 @@
-"""The node state machine: four states and six events.
+"""The node state machine. Its table lists every step of a startup and a shutdown, in order.
 
-The state is never stored. Each event gets a new `NodeFSM`, initialized from the decision table or from the operation
-that is ending. An event's action runs before the state changes, so an exception cancels the transition. There are no
-`on_enter` callbacks, because the state would already have changed when one fails.
+The state is never stored. Each reconcile derives it from the cluster with `phase.state` and triggers one event. The
+first transition whose source and conditions match runs its `before` callbacks, and then the state changes.
 
-See docs/design/state-machine.md.
+A callback that cannot finish, such as a drain with pods left, raises `RequeueError`. The state then stays the same, and
+a later reconcile runs the callbacks again from the start. Every callback is idempotent, so this also recovers from a
+crash. Only `unsuspend_job` lets a power command leave the cluster.
+
+See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
 
-from enum import StrEnum
-from typing import TYPE_CHECKING, Final
-
-from transitions import Machine
-
-from homelab_autoscaler.phase import MachineState
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 
-class LifecycleEvent(StrEnum):
-    """An event that changes the state of a machine."""
-
-    START_NODE = "StartNode"
-    SHUTDOWN_NODE = "ShutdownNode"
-    JOB_COMPLETED = "JobCompleted"
-    JOB_FAILED = "JobFailed"
-    JOB_TIMEOUT = "JobTimeout"
-    FORCE_CLEANUP = "ForceCleanup"
+log = structlog.get_logger(__name__)
 
 
-_State = MachineState
-TRANSITIONS: Final[tuple[tuple[LifecycleEvent, MachineState, MachineState], ...]] = (
-    (LifecycleEvent.START_NODE, _State.SHUTDOWN, _State.STARTINGUP),
-    (LifecycleEvent.SHUTDOWN_NODE, _State.READY, _State.SHUTTINGDOWN),
-    (LifecycleEvent.JOB_COMPLETED, _State.STARTINGUP, _State.READY),
-    (LifecycleEvent.JOB_COMPLETED, _State.SHUTTINGDOWN, _State.SHUTDOWN),
-    (LifecycleEvent.JOB_FAILED, _State.STARTINGUP, _State.SHUTDOWN),
-    (LifecycleEvent.JOB_FAILED, _State.SHUTTINGDOWN, _State.READY),
-    (LifecycleEvent.JOB_TIMEOUT, _State.STARTINGUP, _State.SHUTDOWN),
-    (LifecycleEvent.JOB_TIMEOUT, _State.SHUTTINGDOWN, _State.READY),
-    (LifecycleEvent.FORCE_CLEANUP, _State.STARTINGUP, _State.SHUTDOWN),
-    (LifecycleEvent.FORCE_CLEANUP, _State.SHUTTINGDOWN, _State.SHUTDOWN),
+@dataclass(frozen=True, slots=True)
+class Transition:
+    """One row of the table. The field names are those of the `transitions` library."""
+
+    trigger: Operation | EndEvent
+    source: MachineState
+    dest: MachineState
+    before: tuple[Callable[[TransitionContext], None], ...]
+    conditions: tuple[Callable[[TransitionContext], bool], ...] = ()
+
+
+def guards_allow(ctx: TransitionContext) -> bool:
+    """Return whether every guard of the operation passes. The lists are in `guards`."""
+    return ctx.blocked is None
+
+
+SHUTDOWN, STARTINGUP = MachineState.SHUTDOWN, MachineState.STARTINGUP
+READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
+
+# fmt: off
+TRANSITIONS: Final = (
+    # A superseded claim has just powered the machine on, so no second command is needed.
+    Transition(
+        Operation.START_NODE, SHUTDOWN, STARTINGUP,
+        conditions=(guards_allow, startup.can_take_over),
+        before=(
+            startup.stop_orphaned_pods,
+            startup.reload_claim,
+            startup.lock_slot,
+            startup.add_claim_finalizer,
+            startup.record_takeover,
+        ),
+    ),
+    Transition(
+        Operation.START_NODE, SHUTDOWN, STARTINGUP,
+        conditions=(guards_allow,),
+        before=(
+            startup.stop_orphaned_pods,
+            startup.reload_claim,
+            startup.wait_for_node_deletion,
+            startup.check_job_name,
+            startup.lock_slot,
+            startup.add_claim_finalizer,
+            startup.delete_stale_node,
+            startup.create_suspended_job,
+            startup.mark_claim_booting,
+            startup.unsuspend_job,
+            startup.record_power_request,
+        ),
+    ),
+    # The Node has registered and passed the readiness gate.
+    Transition(
+        EndEvent.JOB_COMPLETED, STARTINGUP, READY,
+        conditions=(readiness.gate_passed,),
+        before=(readiness.mark_claim_ready, readiness.unlock_and_report),
+    ),
+    # The claim was released while the Job ran. A shutdown follows.
+    Transition(
+        EndEvent.JOB_COMPLETED, STARTINGUP, READY,
+        before=(startup_monitor.unlock,),
+    ),
+    Transition(
+        EndEvent.JOB_FAILED, STARTINGUP, SHUTDOWN,
+        before=(startup_monitor.fail_claim, startup_monitor.unlock),
+    ),
+    Transition(
+        EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
+        conditions=(readiness.gate_timed_out,),
+        before=(readiness.remove_own_cordon, readiness.fail_claim, startup_monitor.unlock),
+    ),
+    Transition(
+        EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
+        before=(startup_monitor.fail_claim, startup_monitor.unlock),
+    ),
+    # The startup has exceeded every other limit.
+    Transition(
+        EndEvent.FORCE_CLEANUP, STARTINGUP, SHUTDOWN,
+        before=(startup_monitor.fail_stuck_claim,),
+    ),
+
+    # An interrupted shutdown has left its Job suspended.
+    Transition(
+        Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
+        conditions=(guards_allow, shutdown.has_suspended_job),
+        before=(
+            shutdown.lock_slot_for_job,
+            shutdown.count_attempt,
+            shutdown.drain_node_again,
+            shutdown.unsuspend_job,
+        ),
+    ),
+    Transition(
+        Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
+        conditions=(guards_allow,),
+        before=(
+            shutdown.stop_orphaned_pods,
+            shutdown.check_guards_uncached,
+            shutdown.dry_run_job,
+            shutdown.lock_slot,
+            shutdown.cordon_and_drain_node,
+            shutdown.wait_for_volumes,
+            shutdown.confirm_drain_uncached,
+            shutdown.create_suspended_job,
+            shutdown.count_attempt,
+            shutdown.unsuspend_job,
+        ),
+    ),
+    Transition(
+        EndEvent.JOB_COMPLETED, SHUTTINGDOWN, SHUTDOWN,
+        before=(shutdown_monitor.unlock_and_record_result,),
+    ),
+    Transition(
+        EndEvent.JOB_FAILED, SHUTTINGDOWN, READY,
+        before=(shutdown_monitor.unlock_and_record_result, shutdown_monitor.report_failure),
+    ),
+    Transition(
+        EndEvent.JOB_TIMEOUT, SHUTTINGDOWN, READY,
+        before=(shutdown_monitor.unlock_and_record_result, shutdown_monitor.report_failure),
+    ),
+    # The Job was deleted or tampered with, so its result is unknown.
+    Transition(
+        EndEvent.FORCE_CLEANUP, SHUTTINGDOWN, SHUTDOWN,
+        before=(shutdown_monitor.unlock_and_record_lost_job,),
+    ),
 )
-"""Every valid transition, as (event, source, destination)."""
+# fmt: on
 
 
-_MACHINE: Final = Machine(
-    model=None,
-    states=[entry.value for entry in MachineState],
-    transitions=[
-        {"trigger": event.value, "source": origin.value, "dest": to.value, "before": "run"}
-        for event, origin, to in TRANSITIONS
-    ],
-    initial=None,
-    auto_transitions=False,
-    model_attribute="current",
-)
-"""Shared by all `NodeFSM` instances and threads. Models are not registered, because it would retain them."""
+def build_machine(transitions: Iterable[Transition]) -> Machine:
+    """Return a machine without models. It holds no state, so all slots and threads share it."""
+    machine = Machine(model=None, states=MachineState, initial=None, auto_transitions=False)
+    for row in transitions:
+        machine.add_transition(
+            row.trigger.value, row.source, row.dest, conditions=list(row.conditions), before=list(row.before)
+        )
+    return machine
+
+
+MACHINE: Final = build_machine(TRANSITIONS)
 
 
 class NodeFSM:
-    """A state machine instance for a single event."""
+    """The state machine of one slot, for one reconcile.
 
-    def __init__(self, state: MachineState) -> None:
-        self.current: str = state.value
+    Args:
+        ctx: What the conditions and callbacks work on. Its snapshot determines the initial state.
+    """
 
-    @property
-    def state(self) -> MachineState:
-        """The current state."""
-        return MachineState(self.current)
+    def __init__(self, ctx: TransitionContext) -> None:
+        self._ctx = ctx
+        self.state = phase.state(ctx.snapshot.decision_input(unsuspending=ctx.job.uid if ctx.job else ""))
 
-    def trigger(self, event: LifecycleEvent, action: Callable[[], object]) -> MachineState:
-        """Run the action, then apply the event's transition and return the new state.
-
-        An exception from the action propagates and leaves the state unchanged.
+    def trigger(self, event: Operation | EndEvent) -> bool:
+        """Run the event's transition. Return False if a guard blocks it.
 
         Raises:
-            transitions.MachineError: The event is not valid in this state. The action did not run.
+            transitions.MachineError: The event is not valid in this state. Nothing was done.
+            RequeueError: A callback cannot finish yet.
+            ApiError: A request failed. The next reconcile continues from what was written.
         """
-        _MACHINE.events[event.value].trigger(self, action)
-        return self.state
+        source = self.state
+        if not MACHINE.events[event.value].trigger(self, self._ctx):
+            return False
+        log.debug("state changed", slot=self._ctx.slot.name, trigger=event, source=source, dest=self.state)
+        return True
 
-    def run(self, action: Callable[[], object]) -> None:
-        """Run the action. The `transitions` library calls this by name as the `before` callback."""
-        action()
+
+def end_operation(deps: Dependencies, snapshot: SlotSnapshot, end: OperationEnd) -> None:
+    """Trigger the transition that records how the slot's operation ended."""
+    NodeFSM(TransitionContext(deps, snapshot, end=end)).trigger(end.event)

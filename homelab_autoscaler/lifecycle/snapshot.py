@@ -411,6 +411,47 @@ class SlotSnapshot:
         until = ended + timedelta(seconds=self.off_settle)
         return until if self.now < until else None
 
+    @cached_property
+    def unrecorded_shutdown_job(self) -> Job | None:
+        """The unsuspended shutdown Job whose end the slot has not recorded yet, or None."""
+        record, lock = self.shutdown_record, read_lock(self.slot)
+        jobs = [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN and not job.suspended]
+        job = next((entry for entry in jobs if entry.name == record.job_name), None)
+        job = job or max(jobs, key=lambda entry: entry.metadata.creation_timestamp or self.now, default=None)
+        if job is None or not job.finished:
+            return job
+        if lock is not None and lock.kind != LockKind.SCALE_DOWN:
+            return None
+        if record.in_progress:
+            return job if record.job_name == job.name else None
+        # The record was removed while the Job ran, so only the lock shows that the shutdown is still open.
+        return job if lock is not None and record.ended_at is None else None
+
+    @cached_property
+    def unrecorded_startup_job(self) -> Job | None:
+        """The owning claim's finished startup Job, if its end still has to be recorded, or None.
+
+        For a starting claim this is a failed Job. The readiness gate follows a successful one. For a claim that was
+        released or has failed, it is any Job whose lock is still held.
+        """
+        claim, lock = self.owning_claim, read_lock(self.slot)
+        if claim is None:
+            return None
+        jobs = (job for job in self.jobs if job.finished and job_type(job) == names.JOB_TYPE_STARTUP)
+        job = next((entry for entry in jobs if is_requested_by(entry, claim.uid)), None)
+        if claim.wants_machine:
+            return job if job is not None and job.failed and claim.in_boot_window else None
+        return job if lock is not None and lock.kind == LockKind.SCALE_UP else None
+
+    def unrecorded_operation(self, unsuspending: str = "") -> Operation | None:
+        """Return the operation whose end is not recorded yet, or None. `unsuspending` is as in `decision_input`."""
+        job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != unsuspending]
+        is_open = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
+        shutdown_job = self.unrecorded_shutdown_job
+        if is_open or self.missing_shutdown_job or (shutdown_job is not None and shutdown_job.uid != unsuspending):
+            return Operation.SHUTDOWN_NODE
+        return Operation.START_NODE if self.unrecorded_startup_job is not None else None
+
     def decision_input(self, *, unsuspending: str = "") -> Input:
         """Build the input of the decision table.
 
@@ -446,6 +487,7 @@ class SlotSnapshot:
             shutdown_in_flight=shutdown_job_unfinished
             or bool(self.missing_shutdown_job)
             or self.settle_until() is not None,
+            unrecorded_operation=self.unrecorded_operation(unsuspending),
             has_duplicate_claims=has_duplicate_claims(self.claims),
             other_job_unfinished=any(job_type(job) != names.JOB_TYPE_SHUTDOWN for job in unfinished),
         )

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.energy.metering import Metering
-    from homelab_autoscaler.lifecycle.slot_writes import SlotWrites
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
@@ -29,11 +28,7 @@ if TYPE_CHECKING:
 class SlotStatusWriter:
     """Writes the status of slots, except `lastClaim`."""
 
-    def __init__(self, client: Client, settings: Settings, metering: Metering, writes: SlotWrites) -> None:
-        client.before_request(writes.asks)
-        client.on_answer(writes.answered)
-        client.on_write(writes.heard)
-        self._writes = writes
+    def __init__(self, client: Client, settings: Settings, metering: Metering) -> None:
         self._metering = metering
         self._client = client
         self._settings = settings
@@ -90,8 +85,7 @@ class SlotStatusWriter:
         if not status:
             return True
         try:
-            with self._writes.replacing(slot):
-                self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+            self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
         except ConflictError:
             return False
         return True

@@ -8,7 +8,6 @@ for a slot. `history` and `energy` compute the records that are written along wi
 from homelab_autoscaler.phase.decision_table import (
     RULES,
     MachineState,
-    Operation,
     Rule,
     can_finalize_claim,
     derive,
@@ -18,7 +17,7 @@ from homelab_autoscaler.phase.decision_table import (
     state,
 )
 from homelab_autoscaler.phase.history import HistoryLimits, expire_history, next_history_expiry, record, record_energy
-from homelab_autoscaler.phase.input import ClaimInput, ClaimKind, Input
+from homelab_autoscaler.phase.input import ClaimInput, ClaimKind, Input, Operation
 from homelab_autoscaler.phase.owning_claim import (
     find_owning_claim,
     has_duplicate_claims,

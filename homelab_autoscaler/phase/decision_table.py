@@ -14,7 +14,7 @@ from enum import StrEnum
 from typing import Final
 
 from homelab_api.v2alpha1 import PowerState, SlotPhase
-from homelab_autoscaler.phase.input import ClaimKind, Input
+from homelab_autoscaler.phase.input import ClaimKind, Input, Operation
 
 
 class MachineState(StrEnum):
@@ -24,13 +24,6 @@ class MachineState(StrEnum):
     STARTINGUP = "startingup"
     READY = "ready"
     SHUTTINGDOWN = "shuttingdown"
-
-
-class Operation(StrEnum):
-    """A power operation. Each one sends a single power command to the machine."""
-
-    START_NODE = "StartNode"
-    SHUTDOWN_NODE = "ShutdownNode"
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,8 +244,12 @@ def matching_rule(inputs: Input) -> Rule:
 def state(inputs: Input) -> MachineState:
     """Return the state in which the node state machine starts a reconcile.
 
-    The state is `shuttingdown` while a shutdown is in flight, so that a second shutdown cannot be triggered.
+    The state is transitional until the end of an operation has been recorded, whatever the machine and the claim do
+    in the meantime. It is also `shuttingdown` while a shutdown is in flight, so that no second one can be triggered.
     """
+    if inputs.unrecorded_operation is not None:
+        is_startup = inputs.unrecorded_operation is Operation.START_NODE
+        return MachineState.STARTINGUP if is_startup else MachineState.SHUTTINGDOWN
     rule = matching_rule(inputs)
     if rule.state_when_off and inputs.power is PowerState.OFF:
         return rule.state_when_off
@@ -269,11 +266,13 @@ def derive(inputs: Input) -> SlotPhase:
 def next_event(inputs: Input) -> Operation | None:
     """Return the operation that is due now, or None.
 
-    No operation is due while the slot has duplicate claims, a shutdown is in flight, or a Job of another operation is
-    unfinished. A machine that is requested again therefore waits for its shutdown to end before it starts. The caller
-    must still check locks, attempt limits and pauses.
+    No operation is due while the slot has duplicate claims, or until the previous operation has ended and that end
+    is recorded. A machine that is requested again therefore waits for its shutdown to end before it starts. The
+    operation's guards can still block it.
     """
     if inputs.has_duplicate_claims or inputs.shutdown_in_flight or inputs.other_job_unfinished:
+        return None
+    if inputs.unrecorded_operation is not None:
         return None
     return matching_rule(inputs).operation
 

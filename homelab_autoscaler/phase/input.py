@@ -12,6 +12,13 @@ from enum import StrEnum
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 
 
+class Operation(StrEnum):
+    """A power operation. Each one sends a single power command to the machine."""
+
+    START_NODE = "StartNode"
+    SHUTDOWN_NODE = "ShutdownNode"
+
+
 class ClaimKind(StrEnum):
     """The state of a slot's owning claim, as far as the decision table distinguishes it."""
 
@@ -70,6 +77,7 @@ class Input:
         has_duplicate_claims: The slot has more than one active claim. No operation starts until the extra claims are
             superseded.
         other_job_unfinished: A lifecycle Job of another operation is unfinished. A slot runs one operation at a time.
+        unrecorded_operation: The operation whose end has not been recorded yet. It does not affect the reported phase.
     """
 
     reclaimed: bool = False
@@ -82,6 +90,7 @@ class Input:
     shutdown_in_flight: bool = False
     has_duplicate_claims: bool = False
     other_job_unfinished: bool = False
+    unrecorded_operation: Operation | None = None
 
     @property
     def claim_kind(self) -> ClaimKind:

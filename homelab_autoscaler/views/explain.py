@@ -53,6 +53,8 @@ _USER_ACTIONS: Final = {
 }
 """The suggested user action for each rule of the decision table, by rule number."""
 
+_GUARD_CONDITIONS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED)
+
 
 def explain_slot(
     snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closure: ClosedSchedule | None = None
@@ -81,7 +83,7 @@ def explain_slot(
         ("runs", matched_rule.action),
         (
             "fires now",
-            _describe_next_operation(snapshot, operation)
+            _describe_next_operation(snapshot, operation, settings)
             if operation
             else f"nothing{_delay_reason(snapshot, matched_rule.operation is not None)}",
         ),
@@ -145,14 +147,18 @@ def _describe_claim(snapshot: SlotSnapshot) -> str:
     return f"{claim.name}: {claim.phase}{reason}{deleting}, asked by {claim.spec.call}{attempt}"
 
 
-def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation) -> str:
+def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation, settings: Settings) -> str:
+    """Return the operation that is due, or the guard that blocks it."""
     if snapshot.freeze is not None:
         return f"nothing: {operation} waits for the end of the freeze"
-    return (
-        f"nothing: {operation} would, but its manager only watches"
-        if is_pool_in_dry_run(snapshot.group)
-        else str(operation)
-    )
+    if is_pool_in_dry_run(snapshot.group):
+        return f"nothing: {operation} would, but its manager only watches"
+    claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
+    blocked = first_blocker(GuardInput(operation, snapshot, settings, OperatorState(), claim_uid))
+    # Some guards need state that only the operator has. Their results are in the slot's conditions.
+    reported = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _GUARD_CONDITIONS)
+    message = blocked.message if blocked else next(reported, "")
+    return f"nothing: {operation} is blocked: {message}" if message else str(operation)
 
 
 def _delay_reason(snapshot: SlotSnapshot, rule_has_operation: bool) -> str:  # noqa: FBT001 - private, with a single caller

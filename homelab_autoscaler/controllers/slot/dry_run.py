@@ -1,62 +1,53 @@
-"""Describe what the operator would do with a machine if it were not in dry run mode.
+"""Reports what the operator would do with a machine if it were not in dry run mode.
 
-Locks, attempt limits and mass failure delays are ignored. They only delay an operation and never change it.
+The prediction uses the same decision table and the same guards as a real run.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.phase import Operation, matching_rule, next_event
-from homelab_autoscaler.slot.freeze import FreezeCause
 
-if TYPE_CHECKING:
-    from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-
-
-def dry_run_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return a Waiting condition that describes the planned action, or None if there is none."""
-    action = _describe_action(snapshot)
-    active_freeze = snapshot.freeze
-    if not action or active_freeze is None:
-        return None
-    return new_condition(SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {active_freeze.message}")
+def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Return a Waiting condition that describes the planned action, if there is one."""
+    assert snapshot.freeze is not None
+    action, recheck_at = _describe_action(deps, replace(snapshot, dry_run=False))
+    if not action:
+        return CONTINUE
+    planned = new_condition(SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {snapshot.freeze.message}")
+    publish_if_changed(deps, snapshot, planned, events.WOULD_SWITCH, "Normal")
+    return StepResult(recheck_at, (planned,))
 
 
-def _describe_action(snapshot: SlotSnapshot) -> str:
-    """Return the planned action as a phrase that follows "would", or "" if there is none."""
-    claim, name = snapshot.owning_claim, snapshot.slot.name
+def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tuple[str, datetime | None]:
+    """Return the planned action as a phrase that follows "would" ("" if there is none), and when that may change."""
+    claim, name, inputs = snapshot.owning_claim, snapshot.slot.name, snapshot.decision_input()
     if snapshot.is_reclaimed:
         needs_ejection = snapshot.reclaim is None or not snapshot.is_reclaim_complete(snapshot.reclaim)
-        return f"clear machine {name} for its owner, who asks for it" if needs_ejection else ""
-    inputs = snapshot.decision_input()
+        return (f"clear machine {name} for its owner, who asks for it" if needs_ejection else ""), None
     operation = next_event(inputs)
-    if operation is Operation.SHUTDOWN_NODE:
-        return _describe_shutdown(snapshot)
-    if claim is None:
-        return ""
-    if operation is Operation.START_NODE:
-        return f"switch machine {name} on for claim {claim.name}"
-    is_starting = matching_rule(inputs).number in _STARTING_RULES
-    return f"see whether machine {name} can take work for claim {claim.name}" if is_starting else ""
+    if operation is not None:
+        blocked = TransitionContext(deps, snapshot).blocked
+        return _describe_operation(snapshot, operation, blocked), blocked.until if blocked else None
+    if claim is not None and matching_rule(inputs).name in {RuleName.PENDING_ON, RuleName.BOOTING}:
+        return f"see whether machine {name} can take work for claim {claim.name}", None
+    return "", None
 
 
-def _describe_shutdown(snapshot: SlotSnapshot) -> str:
-    """Return the planned action for a running machine that no claim requests."""
-    name = snapshot.slot.name
-    if snapshot.powered_on_by_owner:
-        return f"leave machine {name} to its owner, who has switched it on"
-    if _would_adopt(snapshot):
+def _describe_operation(snapshot: SlotSnapshot, operation: Operation, blocked: Blocked | None) -> str:
+    claim, name = snapshot.owning_claim, snapshot.slot.name
+    if blocked is not None and blocked.reason == ADOPTING:
         return f"take machine {name}, which is on, into pool {snapshot.slot.group} (adoptRunningMachines)"
-    drain_prefix = f"drain node {snapshot.node_name} and " if snapshot.needs_drain else ""
-    return f"{drain_prefix}switch machine {name} off: {_shutdown_reason(snapshot)}"
-
-
-_STARTING_RULES = frozenset({4, 5})
-"""The numbers of the rules in which the Job monitor and the readiness gate are active."""
+    if blocked is not None and blocked.reason == POWERED_ON_BY_OWNER:
+        return f"leave machine {name} to its owner, who has switched it on"
+    if blocked is not None and blocked.effect is Effect.CANCEL:
+        return f"leave machine {name} as it is: {blocked.message}"
+    if claim is not None and operation is Operation.START_NODE:
+        action = f"switch machine {name} on for claim {claim.name}"
+    else:
+        drain = f"drain node {snapshot.node_name} and " if snapshot.needs_drain else ""
+        action = f"{drain}switch machine {name} off: {_shutdown_reason(snapshot)}"
+    return f"{action} (but not yet: {blocked.message})" if blocked and blocked.condition_type else action
 
 
 def _shutdown_reason(snapshot: SlotSnapshot) -> str:
@@ -65,7 +56,3 @@ def _shutdown_reason(snapshot: SlotSnapshot) -> str:
     return f"claim {snapshot.owning_claim.name} {'is withdrawn' if snapshot.owning_claim.active else 'has ended'}"
 
 
-def _would_adopt(snapshot: SlotSnapshot) -> bool:
-    """Return whether the slot was never used and its pool adopts running machines."""
-    adopts = snapshot.group is not None and snapshot.group.spec.adopt_running_machines
-    return adopts and snapshot.never_used and not snapshot.slot.deleting

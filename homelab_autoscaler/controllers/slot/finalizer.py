@@ -31,119 +31,103 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-class SlotFinalizer:
-    """Removes the finalizer of a deleted slot once the operator is done with its machine."""
+def finalize(deps: Dependencies, snapshot: SlotSnapshot, node_slots: Iterable[Node]) -> bool:
+    """Remove a deleted slot's finalizer if nothing depends on the slot. Return True if it is finalized.
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        settings: Settings,
-        recorder: EventRecorder,
-        snapshots: CachedSnapshotReader,
-        jobs: JobClient,
-        node_patcher: NodeWriter,
-    ) -> None:
-        self._client = client
-        self._clock = clock
-        self._settings = settings
-        self._events = recorder
-        self._snapshots = snapshots
-        self._jobs = jobs
-        self._node_patcher = node_patcher
-
-    def finalize(self, snapshot: SlotSnapshot, node_slots: Iterable[Node]) -> bool:
-        """Remove a deleted slot's finalizer if nothing depends on the slot. Return True if it is finalized.
-
-        A running machine that belongs to another slot does not block the deletion. That slot will power it off.
-        """
-        slot = snapshot.slot
-        has_claims = any(claim.active or claim.committed for claim in snapshot.claims)
-        if names.FINALIZER_SLOT not in slot.metadata.finalizers:
-            # The finalizer was removed externally. Keep managing the machine for as long as the slot exists.
-            return not (has_claims or snapshot.has_pending_shutdown)
-        if conditions.is_abandoned(slot):
-            self._remove_finalizer(slot)
-            return True
-        if snapshot.reclaim is not None:
-            return self._finalize_reclaimed(snapshot)
-        inputs = snapshot.decision_input()
-        if has_claims or snapshot.unfinished_jobs():
-            return False
-        may_be_running = (
-            inputs.counts_as_on
-            or slot.spec.unsupported_reason
-            or (snapshot.node is not None and not inputs.off_confirmed)
-        )
-        if may_be_running and not snapshot.namespace_conflict and conditions.find_older_slot(slot, node_slots) is None:
-            return False
-        self._remove_finalizer(slot)
+    A running machine that belongs to another slot does not block the deletion. That slot will power it off.
+    """
+    slot = snapshot.slot
+    has_claims = any(claim.active or claim.committed for claim in snapshot.claims)
+    if names.FINALIZER_SLOT not in slot.metadata.finalizers:
+        # The finalizer was removed externally. Keep managing the machine for as long as the slot exists.
+        return not (has_claims or snapshot.has_pending_shutdown)
+    if conditions.is_abandoned(slot):
+        _remove_finalizer(deps, slot)
         return True
+    if snapshot.reclaim is not None:
+        return _finalize_reclaimed(deps, snapshot)
+    inputs = snapshot.decision_input()
+    if has_claims or snapshot.unfinished_jobs():
+        return False
+    may_be_running = (
+        inputs.counts_as_on
+        or slot.spec.unsupported_reason
+        or (snapshot.node is not None and not inputs.off_confirmed)
+    )
+    if may_be_running and not snapshot.namespace_conflict and conditions.find_older_slot(slot, node_slots) is None:
+        return False
+    _remove_finalizer(deps, slot)
+    return True
 
-    def _remove_finalizer(self, slot: Node) -> None:
-        patch_slot_metadata(self._client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
 
-    def _finalize_reclaimed(self, snapshot: SlotSnapshot) -> bool:
-        """Finalize a reclaimed slot without a shutdown: delete its Jobs, clean up its node and let it go.
+def _remove_finalizer(deps: Dependencies, slot: Node) -> None:
+    patch_slot_metadata(deps.client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
 
-        The NodeReclaim is deleted last. Otherwise the slot would briefly have a running, unclaimed machine, and the
-        decision table would power it off while its owner is using it. A crash before the last write only leaves an
-        orphaned NodeReclaim, which is harmless.
-        """
-        for job in snapshot.unfinished_jobs():
-            self._jobs.delete(job)
-        if snapshot.node is not None:
-            _, error = self._node_patcher.try_apply(snapshot.node, cleanup_patch(snapshot.node))
-            if error is not None:
-                message = f"node {snapshot.node.name} stays cordoned: {error.message}"
-                self._events.event(snapshot.slot, "Warning", events.UNCORDON_REFUSED, message)
-        if snapshot.unfinished_jobs() or any(claim.active or claim.committed for claim in snapshot.claims):
-            return False
-        try:
-            reclaim = self._client.get(NodeReclaim, snapshot.slot.name, snapshot.slot.namespace)
-        except NotFoundError:
-            return False  # The machine was returned in the meantime. The next reconcile handles that.
-        if snapshot.node is not None:
-            clear_request(self._client, snapshot.node)  # No controller would clear the request once the slot is gone.
-        self._remove_finalizer(snapshot.slot)
-        if not reclaim.deleting:
-            with contextlib.suppress(NotFoundError, ConflictError):
-                self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
-        return True
 
-    def delete_orphaned_reclaim(self, request: Request) -> Result:
-        """Delete a NodeReclaim whose slot is gone, so that it does not block a future slot of the same name.
+def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Finalize a reclaimed slot without a shutdown: delete its Jobs, clean up its node and let it go.
 
-        Orphans remain when a slot without a finalizer is deleted, or after a crash in `_finalize_reclaimed`. A new
-        NodeReclaim gets a grace period, because it may have been applied just before its slot.
-        """
-        orphan = self._snapshots.orphaned_reclaim(request.namespace, request.name)
-        if orphan is None or orphan.deleting:
-            return Result()
-        now = self._clock.now()
-        grace = timedelta(seconds=self._settings.never_used_wait)
-        delete_at = (orphan.metadata.creation_timestamp or now) + grace
-        if now < delete_at:
-            return Result(requeue_after=max(0.01, (delete_at - now).total_seconds()))
-        try:
-            self._client.get(Node, request.name, request.namespace)
-        except NotFoundError:
-            log.info("deleting NodeReclaim that has no slot", slot=request.name)
-            with contextlib.suppress(NotFoundError, ConflictError):
-                self._client.delete(NodeReclaim, orphan.name, orphan.namespace, uid=orphan.uid)
+    The NodeReclaim is deleted last. Otherwise the slot would briefly have a running, unclaimed machine, and the
+    decision table would power it off while its owner is using it. A crash before the last write only leaves an
+    orphaned NodeReclaim, which is harmless.
+    """
+    for job in snapshot.unfinished_jobs():
+        deps.jobs.delete(job)
+    if snapshot.node is not None:
+        _, error = deps.node_patcher.try_apply(snapshot.node, cleanup_patch(snapshot.node))
+        if error is not None:
+            message = f"node {snapshot.node.name} stays cordoned: {error.message}"
+            deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_REFUSED, message)
+    if snapshot.unfinished_jobs() or any(claim.active or claim.committed for claim in snapshot.claims):
+        return False
+    try:
+        reclaim = deps.client.get(NodeReclaim, snapshot.slot.name, snapshot.slot.namespace)
+    except NotFoundError:
+        return False  # The machine was returned in the meantime. The next reconcile handles that.
+    if snapshot.node is not None:
+        clear_request(deps.client, snapshot.node)  # No controller would clear the request once the slot is gone.
+    _remove_finalizer(deps, snapshot.slot)
+    if not reclaim.deleting:
+        with contextlib.suppress(NotFoundError, ConflictError):
+            deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+    return True
+
+
+def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
+    """Delete a NodeReclaim whose slot is gone, so that it does not block a future slot of the same name.
+
+    Orphans remain when a slot without a finalizer is deleted, or after a crash in `_finalize_reclaimed`. A new
+    NodeReclaim gets a grace period, because it may have been applied just before its slot.
+    """
+    orphan = deps.snapshots.orphaned_reclaim(request.namespace, request.name)
+    if orphan is None or orphan.deleting:
         return Result()
+    now = deps.clock.now()
+    grace = timedelta(seconds=deps.settings.never_used_wait)
+    delete_at = (orphan.metadata.creation_timestamp or now) + grace
+    if now < delete_at:
+        return Result(requeue_after=max(0.01, (delete_at - now).total_seconds()))
+    try:
+        deps.client.get(Node, request.name, request.namespace)
+    except NotFoundError:
+        log.info("deleting NodeReclaim that has no slot", slot=request.name)
+        with contextlib.suppress(NotFoundError, ConflictError):
+            deps.client.delete(NodeReclaim, orphan.name, orphan.namespace, uid=orphan.uid)
+    return Result()
 
-    def clear_abandon_annotation(self, snapshot: SlotSnapshot) -> None:
-        """Remove a used `abandon` annotation, so that it does not also apply to the slot's next claim.
 
-        The annotation stays while PowerUnknown is true, or a deleted or finished claim still waits for its shutdown.
-        """
-        slot = snapshot.slot
-        if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):
-            return
-        if any(
-            (claim.active and claim.deleting) or (not claim.active and claim.committed) for claim in snapshot.claims
-        ):
-            return
-        patch_slot_metadata(self._client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
+def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Remove a used `abandon` annotation, so that it does not also apply to the slot's next claim.
+
+    The annotation stays while PowerUnknown is true, or a deleted or finished claim still waits for its shutdown.
+    """
+    slot = snapshot.slot
+    if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):
+        return
+    if any(
+        (claim.active and claim.deleting) or (not claim.active and claim.committed) for claim in snapshot.claims
+    ):
+        return
+    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
+
+

@@ -16,7 +16,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations, was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.startup.launch import job_lost_condition
+from homelab_autoscaler.lifecycle.startup.monitor import job_lost_condition
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 
 if TYPE_CHECKING:
@@ -30,33 +30,26 @@ if TYPE_CHECKING:
 _ADVICE: Final = "exempt lifecycle Jobs from what did that"
 
 
-class TamperedJobCleaner:
-    """Deletes lifecycle Jobs whose `spec.suspend` was changed by someone else."""
+def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Report and delete the slot's tampered Jobs. Return True if there were any."""
+    tampered = [(job, finding) for job in snapshot.jobs if not job.deleting and (finding := _detect_tampering(job))]
+    for job, (reason, message) in tampered:
+        if job_type(job) == names.JOB_TYPE_SHUTDOWN:
+            if snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
+                end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP, job.name, reason, message))
+        else:
+            _report(deps, snapshot, job, reason, message)
+        deps.jobs.delete(job)
+    return bool(tampered)
 
-    def __init__(
-        self, jobs: JobClient, claims: ClaimStatusWriter, shutdown_monitor: ShutdownMonitor, recorder: EventRecorder
-    ) -> None:
-        self._jobs = jobs
-        self._claims = claims
-        self._shutdown_monitor = shutdown_monitor
-        self._recorder = recorder
 
-    def delete_tampered(self, snapshot: SlotSnapshot) -> bool:
-        """Report and delete the slot's tampered Jobs. Return True if there were any."""
-        tampered = [(job, finding) for job in snapshot.jobs if not job.deleting and (finding := _detect_tampering(job))]
-        for job, (reason, message) in tampered:
-            if job_type(job) == names.JOB_TYPE_SHUTDOWN:
-                self._shutdown_monitor.record_lost_job(snapshot, job.name, reason, message)
-            else:
-                self._report(snapshot, job, reason, message)
-            self._jobs.delete(job)
-        return bool(tampered)
+def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, reason: str, message: str) -> None:
+    claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
+    deps.recorder.event(claim or snapshot.slot, "Warning", reason, message)
+    if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
+        deps.claim_status.set_conditions(claim, job_lost_condition(reason, message))
 
-    def _report(self, snapshot: SlotSnapshot, job: Job, reason: str, message: str) -> None:
-        claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
-        self._recorder.event(claim or snapshot.slot, "Warning", reason, message)
-        if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
-            self._claims.set_conditions(claim, job_lost_condition(reason, message))
+
 
 
 def _detect_tampering(job: Job) -> tuple[str, str] | None:

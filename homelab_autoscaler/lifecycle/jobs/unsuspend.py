@@ -2,9 +2,9 @@
 
 A Job is unsuspended only if a read from the API server, made after the Job was created, shows all of this:
 
-- The decision table requests this operation for this claim.
-- This process holds the slot's lock, and the pool is not frozen.
-- For a shutdown, the drain is finished. For a startup, the throttle allows it.
+- Every guard of the operation passes.
+- This process holds the slot's lock.
+- For a shutdown, the drain is finished.
 - The Job matches the slot's current spec.
 
 The state is read once more afterwards, and the Job is deleted if it has just become obsolete. A command that the pod
@@ -13,227 +13,95 @@ has already sent cannot be recalled. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-import structlog
-
-from homelab_api import names
-from homelab_autoscaler.claim.deadlines import is_expired
-from homelab_autoscaler.lifecycle.jobs.client import template_annotations
-from homelab_autoscaler.lifecycle.jobs.command import build_power_command
-from homelab_autoscaler.lifecycle.lock import LockKind
-from homelab_autoscaler.phase import Operation, has_duplicate_claims, next_event
-from homelab_autoscaler.power.request import Action
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from datetime import datetime
-
-    from homelab_api.core import Job
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
-    from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
-    from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
-    from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 
 log = structlog.get_logger(__name__)
 
 _POWER_ACTIONS: Final = {Operation.START_NODE: Action.ON, Operation.SHUTDOWN_NODE: Action.OFF}
 _LOCK_KINDS: Final = {Operation.START_NODE: LockKind.SCALE_UP, Operation.SHUTDOWN_NODE: LockKind.SCALE_DOWN}
+_DEFERRED: Final = {Operation.START_NODE: events.SCALE_UP_DEFERRED, Operation.SHUTDOWN_NODE: events.SCALE_DOWN_DEFERRED}
 
 
-@dataclass(frozen=True, slots=True)
-class UnsuspendResult:
-    """The outcome of an attempt to unsuspend a Job.
+def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
+    """Evaluate the operation's guards on an uncached snapshot, which is None if the slot is gone."""
+    if uncached is None:
+        return Blocked.unreported("SlotDeleted", "the slot is gone", Effect.CANCEL)
+    state = RunningOperatorState(ctx.deps, uncached=True)
+    return first_blocker(GuardInput(operation, uncached, ctx.deps.settings, state, ctx.claim_uid, ctx.job))
 
-    If no flag and no `requeue_at` is set, the Job changed, the lock was lost or the pool is frozen. The next reconcile
-    tries again.
 
-    Attributes:
-        unsuspended: The Job was unsuspended and was still needed afterwards.
-        cancelled: The operation is no longer requested or allowed. The Job was deleted.
-        needs_drain: The drain has work to do again. The Job was deleted.
-        throttled: The startup has to wait. The caller must delete the Job.
-        never_ran: The Job was cancelled and certainly never had a pod.
-        outdated: The Job was built from an older slot spec or by another operator version. The caller must roll back
-            its records and delete it, so that it is created again.
-        requeue_at: When the power device's cooldown ends. The Job stays suspended until then.
-        reason: Why the Job was not unsuspended, for users.
+def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
+    """Run the uncached check, unsuspend `ctx.job` and check again.
+
+    Returns:
+        None if the Job is unsuspended and still needed. Otherwise the block, whose effect the caller must carry out.
+        `ctx.job` is then either still suspended, or it was unsuspended and has been deleted here.
     """
+    if not ctx.require_job().suspended:
+        return None
+    blocked = _unsuspend(ctx, operation)
+    if blocked is not None and blocked.reason != DEVICE_COOLDOWN:
+        name = ctx.require_job().name
+        log.info("Job is blocked", slot=ctx.slot.name, job=name, reason=blocked.reason, because=blocked.message)
+        message = f"Job {name} was not released: {blocked.message}"
+        ctx.deps.recorder.event(ctx.slot, "Normal", _DEFERRED[operation], message)
+    return blocked
 
-    unsuspended: bool
-    cancelled: bool = False
-    needs_drain: bool = False
-    throttled: bool = False
-    never_ran: bool = False
-    outdated: bool = False
-    requeue_at: datetime | None = None
-    reason: str = ""
+
+def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
+    deps, uid = ctx.deps, ctx.require_job().uid
+    before = deps.uncached_snapshots.read(*ctx.snapshot.key)
+    job = next((entry for entry in before.jobs if entry.uid == uid), None) if before else None
+    ctx.job = job or ctx.job
+    if job is not None and not job.suspended:
+        # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is kept as evidence
+        # of the command, which would otherwise be sent again.
+        return None if job.finished else _recall_if_obsolete(ctx, operation, before)
+    blocked = check_guards(ctx, operation, before)
+    if before is None or (blocked is not None and blocked.effect is Effect.CANCEL):
+        return blocked
+    if not deps.locks.holds(before.slot, _LOCK_KINDS[operation]):
+        # This process was paused and lost the lock. The new holder finds the Job and decides.
+        return Blocked.unreported("LockLost", "another manager has taken the slot's lock over", Effect.PAUSE)
+    if blocked := blocked or _check_work(ctx, operation, before):
+        return blocked
+    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(ctx.claim_uid or before.slot.uid)):
+        return Blocked.unreported("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
+    log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
+    ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
+    return _recall_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
 
 
-def rejection_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_uid: str, job_uid: str) -> str:
-    """Return why the operation must not run according to the snapshot, or "" if it may. Pure."""
-    if snapshot is None:
-        return "the slot is gone"
-    claim = snapshot.owning_claim
-    inputs = snapshot.decision_input(unsuspending=job_uid)
-    is_startup = operation is Operation.START_NODE
-    power_requested = claim is not None and claim.status.power_requested_at is not None
-    checks = (
-        (inputs.reclaimed, "the machine is in its owner's hands"),
-        (bool(snapshot.unsupported_spec), snapshot.unsupported_spec),
-        (bool(snapshot.namespace_conflict), snapshot.namespace_conflict),
-        ((claim.uid if claim else "") != claim_uid, "another claim owns the slot"),
-        (is_startup and power_requested, "the machine was asked to start already: one power-on per claim"),
-        (is_startup and claim is not None and is_expired(claim, snapshot.now), "the time of its claim is over"),
-        (not is_startup and bool(snapshot.identity.wrong_machine), snapshot.identity.wrong_machine),
-        (not is_startup and snapshot.return_grace_until is not None, "its owner gave the machine back a moment ago"),
-        (next_event(inputs) is not operation, f"the law does not ask for {operation} any more"),
-        (snapshot.freeze is not None, snapshot.freeze.message if snapshot.freeze else ""),
+def _check_work(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
+    """Check that the earlier callbacks' work is still valid: the Node is drained and the Job is up to date."""
+    remaining = ctx.deps.drainer.remaining_work(uncached) if operation is Operation.SHUTDOWN_NODE else ""
+    if remaining:
+        return Blocked.unreported("DrainIncomplete", remaining, Effect.DELAY)
+    digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_MADE_FROM)
+    image = ctx.deps.job_options.driver_image
+    if digest and digest != build_power_command(uncached.slot, _POWER_ACTIONS[operation], image()).digest():
+        return Blocked.unreported("JobOutdated", "its slot or this manager changed: it is made anew", Effect.DELAY)
+    return None
+
+
+def _recall_if_obsolete(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
+    """Delete the unsuspended Job if a reclaim or a claim change has just made it obsolete."""
+    reason = _obsolete_reason(uncached, operation, ctx.claim_uid)
+    if not reason:
+        return None
+    job = ctx.require_job()
+    ctx.deps.jobs.delete(job)
+    log.warning(
+        "operation became obsolete, deleted its unsuspended Job", slot=ctx.slot.name, job=job.name, because=reason
     )
-    return next((reason for applies, reason in checks if applies), "")
+    return Blocked.unreported("NotRequested", reason, Effect.CANCEL)
 
 
-class JobUnsuspender:
-    """Unsuspends lifecycle Jobs that pass the uncached check."""
-
-    def __init__(  # noqa: PLR0917 - one dependency for each check
-        self,
-        uncached: SnapshotReader,
-        jobs: JobClient,
-        locks: SlotLocks,
-        drainer: ShutdownDrainer,
-        throttle: StartupThrottle,
-        cooldown: DeviceCooldown,
-        driver_image: Callable[[], str],
-    ) -> None:
-        self._throttle = throttle
-        self._cooldown = cooldown
-        self._driver_image = driver_image
-        self._uncached = uncached
-        self._drainer = drainer
-        self._jobs = jobs
-        self._locks = locks
-
-    def check_uncached(self, snapshot: SlotSnapshot, operation: Operation, claim_uid: str) -> str:
-        """Return why the operation must not begin according to an uncached read, or "" if it may.
-
-        Use this before acting on a machine that has no Job yet. A drain based on a stale cache could evict the pods of
-        a machine that has just been claimed.
-        """
-        return rejection_reason(self._uncached.read(*snapshot.key), operation, claim_uid, "")
-
-    def read_uncached(self, snapshot: SlotSnapshot) -> SlotSnapshot | None:
-        """Return an uncached snapshot of the same slot, or None if the slot is gone."""
-        return self._uncached.read(*snapshot.key)
-
-    def cooldown_until(self, job: Job, now: datetime) -> datetime | None:
-        """Return when the cooldown of the Job's power devices ends, or None if there is none."""
-        return self._cooldown.available_at(job, now)
-
-    def unsuspend(self, snapshot: SlotSnapshot, job: Job, operation: Operation, claim_uid: str) -> UnsuspendResult:
-        """Run the uncached check, unsuspend the Job and check again. An obsolete Job is deleted."""
-        namespace, name = snapshot.key
-        before = self._uncached.read(namespace, name)
-        fresh_job = next((entry for entry in before.jobs if entry.uid == job.uid), None) if before else None
-        if before is not None and fresh_job is not None and not fresh_job.suspended:
-            return self._handle_already_unsuspended(before, fresh_job, operation, claim_uid)
-        rejection = self._check_preconditions(before, fresh_job or job, operation, claim_uid)
-        if rejection is not None:
-            return rejection
-        requester_uid = claim_uid or (before.slot.uid if before is not None else "")
-        if fresh_job is None or not self._jobs.unsuspend(fresh_job, self._locks.unsuspend_token(requester_uid)):
-            return UnsuspendResult(unsuspended=False, reason="the Job changed while it was being released")
-        after = self._uncached.read(namespace, name)
-        reason = _obsolete_reason(after, operation, claim_uid)
-        if reason:
-            self._jobs.delete(job)
-            log.warning(
-                "operation became obsolete, deleted its unsuspended Job",
-                slot=name,
-                job=job.name,
-                operation=operation,
-                because=reason,
-            )
-            return UnsuspendResult(unsuspended=False, cancelled=True, reason=reason)
-        log.info("unsuspended power Job", slot=name, job=job.name, operation=operation, claim=claim_uid)
-        return UnsuspendResult(unsuspended=True)
-
-    def _check_preconditions(
-        self, snapshot: SlotSnapshot | None, job: Job, operation: Operation, claim_uid: str
-    ) -> UnsuspendResult | None:
-        """Return the result if the Job must not be unsuspended, or None if it may. May delete the Job."""
-        is_shutdown = operation is Operation.SHUTDOWN_NODE
-        reason = rejection_reason(snapshot, operation, claim_uid, job.uid)
-        if snapshot is not None and snapshot.freeze is not None and reason == snapshot.freeze.message:
-            # Only the freeze blocks the Job. It stays suspended and is checked again after the freeze.
-            return UnsuspendResult(unsuspended=False, reason=reason)
-        if not reason and is_shutdown and snapshot is not None:
-            reason = self._drainer.protection_reason(snapshot)
-        if reason or snapshot is None:
-            never_ran = self._jobs.cancel(job)
-            log.info(
-                "operation cancelled before its Job was unsuspended", job=job.name, operation=operation, because=reason
-            )
-            return UnsuspendResult(unsuspended=False, cancelled=True, never_ran=never_ran, reason=reason)
-        if not self._locks.holds(snapshot.slot, _LOCK_KINDS[operation]):
-            # This process was paused and lost the lock. The new holder finds the Job and decides.
-            return UnsuspendResult(unsuspended=False, reason="another manager has taken the slot's lock over")
-        # Check the drain after the lock, so that no other process is draining this Node.
-        reason = self._drainer.remaining_work(snapshot) if is_shutdown else ""
-        if reason:
-            self._jobs.delete(job)
-            log.info(
-                "drain is incomplete, deleted suspended shutdown Job",
-                slot=snapshot.slot.name,
-                job=job.name,
-                because=reason,
-            )
-            return UnsuspendResult(unsuspended=False, needs_drain=True, reason=reason)
-        return self._check_job(snapshot, job, operation, claim_uid)
-
-    def _check_job(
-        self, snapshot: SlotSnapshot, job: Job, operation: Operation, claim_uid: str
-    ) -> UnsuspendResult | None:
-        """Return the result if the Job is outdated, throttled or waiting for its device, otherwise None."""
-        job_digest = template_annotations(job).get(names.ANNOTATION_MADE_FROM)
-        if (
-            job_digest
-            and job_digest
-            != build_power_command(snapshot.slot, _POWER_ACTIONS[operation], self._driver_image()).digest()
-        ):
-            return UnsuspendResult(
-                unsuspended=False, outdated=True, reason="its slot or this manager changed: it is made anew"
-            )
-        reason = self._throttle.check_uncached(snapshot, claim_uid) if operation is Operation.START_NODE else ""
-        if reason:
-            return UnsuspendResult(unsuspended=False, throttled=True, reason=reason)
-        requeue_at = self.cooldown_until(job, snapshot.now)
-        return UnsuspendResult(unsuspended=False, requeue_at=requeue_at) if requeue_at else None
-
-    def _handle_already_unsuspended(
-        self, snapshot: SlotSnapshot, job: Job, operation: Operation, claim_uid: str
-    ) -> UnsuspendResult:
-        """Handle a Job that a newer leader, or a request whose response was lost, already unsuspended.
-
-        A running Job is deleted if it is obsolete. A finished Job is kept as evidence of the command, which would
-        otherwise be sent again.
-        """
-        reason = "" if job.finished else _obsolete_reason(snapshot, operation, claim_uid)
-        if not reason:
-            return UnsuspendResult(unsuspended=True)
-        self._jobs.delete(job)
-        log.warning(
-            "operation became obsolete, deleted its unsuspended Job",
-            slot=snapshot.slot.name,
-            job=job.name,
-            operation=operation,
-            because=reason,
-        )
-        return UnsuspendResult(unsuspended=False, cancelled=True, reason=reason)
+def job_name_conflict(ctx: TransitionContext, error: JobNameConflictError) -> RequeueError:
+    """Report that another Job has the name of the operation's Job. Return the error to raise."""
+    ctx.deps.recorder.event(ctx.slot, "Warning", events.JOB_NAME_TAKEN, str(error))
+    return RequeueError(ctx.deps.later(ctx.snapshot.now), conditions.job_name_taken(str(error)))
 
 
 def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_uid: str) -> str:
@@ -252,3 +120,5 @@ def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_
     if operation is Operation.SHUTDOWN_NODE and is_claimed:
         return "a claim wants the machine"
     return ""
+
+

@@ -25,43 +25,40 @@ _OFF_AND_IDLE_RULES: Final = frozenset({1, 10, 12})
 """The decision table rules in which the machine is off and not requested."""
 
 
-class SuspendedConditionWriter:
-    """Writes the `Suspended` condition on Nodes."""
+def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Update the condition if the machine has gone to sleep or woken up.
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    A denied write does not fail the reconcile. It is reported like any other denial.
+    """
+    node = snapshot.node
+    if node is None or node.deleting or snapshot.identity.wrong_machine or is_control_plane(node):
+        return
+    current = node.condition(SUSPENDED)
+    was_suspended = current is not None and current.status == "True"
+    if was_suspended == _is_asleep(deps, snapshot, was_suspended=was_suspended):
+        return
+    values = (
+        ("False", "Awake", "its kubelet speaks")
+        if was_suspended
+        else ("True", "SwitchedOff", "a shutdown Job did it")
+    )
+    change = dict(zip(("status", "reason", "message"), values, strict=True))
+    entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
+    patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
+    try:
+        deps.client.patch(CoreNode, node.name, None, patch, subresource="status")
+    except (ConflictError, NotFoundError):
+        return  # The Node was deleted or replaced, which triggers another reconcile.
+    except ApiError as error:
+        if not error.refused:
+            raise
 
-    def update(self, snapshot: SlotSnapshot) -> None:
-        """Update the condition if the machine has gone to sleep or woken up.
 
-        A denied write does not fail the reconcile. It is reported like any other denial.
-        """
-        node = snapshot.node
-        if node is None or node.deleting or snapshot.identity.wrong_machine or is_control_plane(node):
-            return
-        current = node.condition(SUSPENDED)
-        was_suspended = current is not None and current.status == "True"
-        if was_suspended == self._is_asleep(snapshot, was_suspended=was_suspended):
-            return
-        values = (
-            ("False", "Awake", "its kubelet speaks")
-            if was_suspended
-            else ("True", "SwitchedOff", "a shutdown Job did it")
-        )
-        change = dict(zip(("status", "reason", "message"), values, strict=True))
-        entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
-        patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
-        try:
-            self._client.patch(CoreNode, node.name, None, patch, subresource="status")
-        except (ConflictError, NotFoundError):
-            return  # The Node was deleted or replaced, which triggers another reconcile.
-        except ApiError as error:
-            if not error.refused:
-                raise
+def _is_asleep(deps: Dependencies, snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
+    if was_suspended:
+        return not snapshot.is_kubelet_running
+    inputs = snapshot.decision_input()
+    off_and_idle = matching_rule(inputs).number in _OFF_AND_IDLE_RULES and inputs.off_confirmed
+    return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off
 
-    def _is_asleep(self, snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
-        if was_suspended:
-            return not snapshot.is_kubelet_running
-        inputs = snapshot.decision_input()
-        off_and_idle = matching_rule(inputs).number in _OFF_AND_IDLE_RULES and inputs.off_confirmed
-        return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off
+

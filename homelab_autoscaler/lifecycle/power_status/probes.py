@@ -112,112 +112,93 @@ def power_mismatch_condition(slot: Node) -> Condition | None:
     return new_condition(SlotCondition.POWER_MISMATCH, True, "DeviceContradicts", message)
 
 
-class PowerProber:
-    """Creates probe Jobs and records their answers."""
+def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
+    """Record the answer of a finished probe, or start a probe that is due.
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        jobs: JobClient,
-        job_lister: Lister[Job],
-        power_condition: PowerConditionTracker,
-        recorder: EventRecorder,
-        settings: Settings,
-        options: JobOptions,
-        pool_nodes: Callable[[], Sequence[str]],
-    ) -> None:
-        self._client = client
-        self._jobs = jobs
-        self._job_lister = job_lister
-        self._power_condition = power_condition
-        self._recorder = recorder
-        self._settings = settings
-        self._options = options
-        self._pool_nodes = pool_nodes
+    Args:
+        snapshot: The snapshot of a slot for which no power operation is due.
 
-    def step(self, snapshot: SlotSnapshot) -> datetime | None:
-        """Record the answer of a finished probe, or start a probe that is due.
+    Returns:
+        When to requeue, or None to wait for a watch event.
 
-        Args:
-            snapshot: The snapshot of a slot for which no power operation is due.
-
-        Returns:
-            When to requeue, or None to wait for a watch event.
-
-        Raises:
-            ConflictError: The slot changed since it was read. No Job was created.
-        """
-        slot, record = snapshot.slot, ProbeRecord.read(snapshot.slot)
-        self._power_condition.catch_up(snapshot, record.started_at)
-        job = next(iter(self._job_lister.by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")), None)
-        if job is not None:
-            if not job.finished:
-                return self._power_condition.check_pending_probe(snapshot, job)
-            self._record_answer(snapshot, record, job)
-            return None
-        request = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
-        user_requested = bool(request) and request != record.request
-        probe_at = snapshot.now if user_requested else self._next_probe_at(snapshot, record)
-        if probe_at is None or snapshot.now < probe_at:
-            return probe_at
-        if snapshot.unfinished_jobs() or read_lock(slot) is not None:
-            return None  # The end of the operation triggers another reconcile.
-        build_command = (
-            build_mac_lookup_command
-            if user_requested and request.startswith(MAC_PROBE_PREFIX)
-            else build_status_command
-        )
-        command = build_command(slot, self._options.driver_image())
-        self._start_probe(slot, command, replace(record, request=request, started_at=snapshot.now, answer=""))
+    Raises:
+        ConflictError: The slot changed since it was read. No Job was created.
+    """
+    slot, record = snapshot.slot, ProbeRecord.read(snapshot.slot)
+    deps.power_status.catch_up(snapshot, record.started_at)
+    job = next(iter(deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")), None)
+    if job is not None:
+        if not job.finished:
+            return deps.power_status.check_pending_probe(snapshot, job)
+        _record_answer(deps, snapshot, record, job)
         return None
+    request = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
+    user_requested = bool(request) and request != record.request
+    probe_at = snapshot.now if user_requested else _next_probe_at(deps, snapshot, record)
+    if probe_at is None or snapshot.now < probe_at:
+        return probe_at
+    if snapshot.unfinished_jobs() or read_lock(slot) is not None:
+        return None  # The end of the operation triggers another reconcile.
+    build_command = (
+        build_mac_lookup_command
+        if user_requested and request.startswith(MAC_PROBE_PREFIX)
+        else build_status_command
+    )
+    command = build_command(slot, deps.job_options.driver_image())
+    _start_probe(deps, slot, command, replace(record, request=request, started_at=snapshot.now, answer=""))
+    return None
 
-    def _next_probe_at(self, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
-        """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
-        delay = timedelta(seconds=self._settings.probe_after)
-        if not delay or build_status_command(snapshot.slot, "") is None:
-            return None
-        if record.contradictions and record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
-            return record.started_at + delay
-        claim = snapshot.owning_claim
-        ready_at = claim.status.ready_at if claim is not None and claim.phase is ClaimPhase.READY else None
-        power_changed_at = ready_at or (snapshot.shutdown_ended_at() if snapshot.is_proven_off else None)
-        if (
-            power_changed_at is None
-            or snapshot.now >= power_changed_at + 3 * delay
-            or (record.started_at and record.started_at >= power_changed_at + delay)
-        ):
-            return None  # No recent power change, or it was already probed.
-        return power_changed_at + delay
 
-    def _start_probe(self, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
-        if command is None:
-            self._write_record(slot, replace(record, answer=_NO_DEVICE_MESSAGE))
-            return
-        assert record.started_at is not None
-        name = job_name(slot.name, f"probe-{int(record.started_at.timestamp())}", slot.uid)
-        body = build_job(name, names.JOB_TYPE_PROBE, slot, None, command, self._options, self._pool_nodes())
-        self._write_record(slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
-        self._jobs.create_probe(body)
-        log.info("device asked for its status", slot=slot.name, job=name)
+def _next_probe_at(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
+    """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
+    delay = timedelta(seconds=deps.settings.probe_after)
+    if not delay or build_status_command(snapshot.slot, "") is None:
+        return None
+    if record.contradictions and record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
+        return record.started_at + delay
+    claim = snapshot.owning_claim
+    ready_at = claim.status.ready_at if claim is not None and claim.phase is ClaimPhase.READY else None
+    power_changed_at = ready_at or (snapshot.shutdown_ended_at() if snapshot.is_proven_off else None)
+    if (
+        power_changed_at is None
+        or snapshot.now >= power_changed_at + 3 * delay
+        or (record.started_at and record.started_at >= power_changed_at + delay)
+    ):
+        return None  # No recent power change, or it was already probed.
+    return power_changed_at + delay
 
-    def _record_answer(self, snapshot: SlotSnapshot, record: ProbeRecord, job: Job) -> None:
-        """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
-        if record.job_uid != job.uid:
-            answer = self._power_condition.record(snapshot, job)
-            contradictions = record.contradictions + 1 if answer and _contradicts_cluster(snapshot, answer.power) else 0
-            message = sanitize_message(answer.message if answer else self._power_condition.no_answer_reason(job), 400)
-            self._write_record(
-                snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
-            )
-            if contradictions == _MISMATCH_THRESHOLD:
-                self._recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
-        self._jobs.delete(job)
 
-    def _write_record(self, slot: Node, record: ProbeRecord) -> None:
-        version = slot.metadata.resource_version
-        metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBED: record.serialize()}}
-        self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
+    if command is None:
+        _write_record(deps, slot, replace(record, answer=_NO_DEVICE_MESSAGE))
+        return
+    assert record.started_at is not None
+    name = job_name(slot.name, f"probe-{int(record.started_at.timestamp())}", slot.uid)
+    body = build_job(name, names.JOB_TYPE_PROBE, slot, None, command, deps.job_options, deps.pool_node_names())
+    _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
+    deps.jobs.create_probe(body)
+    log.info("device asked for its status", slot=slot.name, job=name)
+
+
+def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord, job: Job) -> None:
+    """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
+    if record.job_uid != job.uid:
+        answer = deps.power_status.record(snapshot, job)
+        contradictions = record.contradictions + 1 if answer and _contradicts_cluster(snapshot, answer.power) else 0
+        message = sanitize_message(answer.message if answer else deps.power_status.no_answer_reason(job), 400)
+        _write_record(deps, snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
+        )
+        if contradictions == _MISMATCH_THRESHOLD:
+            deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
+    deps.jobs.delete(job)
+
+
+def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
+    version = slot.metadata.resource_version
+    metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBED: record.serialize()}}
+    deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+
+
 
 
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> bool:

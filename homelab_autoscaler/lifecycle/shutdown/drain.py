@@ -98,11 +98,7 @@ def effective_drain_spec(snapshot: SlotSnapshot) -> Drain | None:
 
 
 class ShutdownDrainer:
-    """Drains a slot's Node in non-blocking steps.
-
-    Args:
-        operator_node: The name of the Node that runs the operator, or "" if unknown.
-    """
+    """Drains a slot's Node in non-blocking steps."""
 
     def __init__(
         self,
@@ -111,26 +107,12 @@ class ShutdownDrainer:
         volumes: VolumeReader,
         recorder: EventRecorder,
         settings: Settings,
-        *,
-        operator_node: str = "",
     ) -> None:
         self._nodes = nodes
         self._evictor = evictor
         self._volumes = volumes
         self._recorder = recorder
         self._settings = settings
-        self._operator_node = operator_node
-
-    def protection_reason(self, snapshot: SlotSnapshot) -> str:
-        """Return why the machine must never be powered off, or "" if it may be."""
-        node = snapshot.node
-        if node is None or snapshot.slot.spec.allow_control_plane:
-            return ""
-        if marker := control_plane_marker(node):
-            return f"node {node.name} has a control-plane role ({marker}): set spec.allowControlPlane to power it off"
-        if self._operator_node and node.name == self._operator_node:
-            return f"node {node.name} runs this manager: move the manager, or set spec.allowControlPlane"
-        return ""
 
     def remaining_work(self, snapshot: SlotSnapshot) -> str:
         """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""

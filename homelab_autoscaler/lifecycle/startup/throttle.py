@@ -22,7 +22,6 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.lifecycle.conditions import OperationBlockedError
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_SLOT
 from homelab_autoscaler.lifecycle.startup import takeover
 from homelab_autoscaler.lifecycle.startup.in_progress import (
@@ -73,55 +72,40 @@ class StartupThrottle:
         cache: The informer cache. Slots must have `INDEX_CIRCUIT`.
         client: The API client, for the uncached check.
         namespace: The namespace that the operator manages, or None for all.
-        claims: Used to extend the deadlines of waiting claims.
         settings: The operator's settings.
     """
 
     def __init__(
-        self, cache: Cache, client: Client, namespace: str | None, claims: ClaimStatusWriter, settings: Settings
+        self, cache: Cache, client: Client, namespace: str | None, settings: Settings
     ) -> None:
         self._cached = _CachedSource(cache.lister(Node), cache.lister(NodeClaim), cache.lister(Job))
         self._groups = cache.lister(Group)
         self._client = client
         self._namespace = namespace
-        self._claims = claims
         self._settings = settings
         self._lock = threading.Lock()
         self._queue: dict[NamespacedName, _QueueEntry] = {}
         self._queue_restored = False
 
-    @contextmanager
-    def admit(self, snapshot: SlotSnapshot, claim: NodeClaim) -> Iterator[None]:
-        """Enter the block only if the claim's startup may begin now.
+    def enqueue(self, snapshot: SlotSnapshot) -> ThrottleWait | None:
+        """Queue the owning claim's startup. Return why it has to wait, or None if it may begin now."""
+        request = _throttled_request(snapshot)
+        if request is None or takeover.find_inherited_startup(snapshot, self._settings) is not None:
+            return None  # No limit applies, or the claim takes over a startup and sends no power command.
+        return self._enqueue(request, snapshot.now)
 
-        Raises:
-            OperationBlockedError: The startup has to wait. The claim's deadline was extended if it was close.
-        """
-        request = _startup_request(snapshot.slot, snapshot.group, claim)
-        if not request.is_throttled or takeover.find_inherited_startup(snapshot, self._settings) is not None:
-            yield  # No limit applies, or the claim takes over a startup and sends no power command.
-            return
-        blocked = self._enqueue(request, snapshot.now)
-        if blocked is not None:
-            self._claims.extend_deadline(claim, snapshot.slot, self._settings)
-            raise blocked
-        try:
-            yield
-        except Exception:
-            with self._lock:
-                self._queue.pop(request.slot, None)  # Blocked by something else, so do not hold up the queue.
-            raise
+    def dequeue(self, snapshot: SlotSnapshot) -> None:
+        """Remove a startup that is blocked by something else, so that it does not hold up the queue."""
+        with self._lock:
+            self._queue.pop(NamespacedName(*snapshot.key), None)
 
-    def check_uncached(self, snapshot: SlotSnapshot, claim_uid: str) -> str:
-        """Check the limits against the API server. Return why the Job must stay suspended, or ""."""
-        claim = next((entry for entry in snapshot.claims if entry.uid == claim_uid), None)
-        request = _startup_request(snapshot.slot, snapshot.group, claim) if claim is not None else None
-        if request is None or not request.is_throttled:
-            return ""
-        blocked = StartupsInProgress(
-            _UncachedSource(self._client, self._namespace), snapshot.now, self._settings
-        ).check(request)
-        return blocked.condition.message if blocked is not None else ""
+    def check_uncached(self, snapshot: SlotSnapshot) -> ThrottleWait | None:
+        """Check the limits against the API server. Return why the Job must not be unsuspended, or None."""
+        request = _throttled_request(snapshot)
+        if request is None:
+            return None
+        source = _UncachedSource(self._client, self._namespace)
+        return StartupsInProgress(source, snapshot.now, self._settings).check(request)
 
     def slots_to_requeue(self, claim: NodeClaim) -> list[Request]:
         """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
@@ -148,8 +132,8 @@ class StartupThrottle:
         )
         return [new_condition(SlotCondition.CIRCUIT_LIMITS_DIFFER, True, "SmallestCounts", message)]
 
-    def _enqueue(self, request: StartupRequest, now: datetime) -> OperationBlockedError | None:
-        """Queue the startup. Return the error to raise if it must wait, counting older claims first."""
+    def _enqueue(self, request: StartupRequest, now: datetime) -> ThrottleWait | None:
+        """Queue the startup. Return why it must wait, counting older claims first."""
         poll = timedelta(seconds=self._settings.finalizer_poll)
         with self._lock:
             if not self._queue_restored:
@@ -168,7 +152,7 @@ class StartupThrottle:
                 return None
             retry_at = blocked.until or now + poll
             self._queue[request.slot] = _QueueEntry(request, retry_at + poll)
-            return OperationBlockedError(blocked.condition, retry_at)
+            return ThrottleWait(blocked.condition, retry_at)
 
     def _restore_queue(self, now: datetime) -> None:
         """Refill the queue after a restart, so that older claims keep their position for a short time."""
@@ -186,6 +170,12 @@ class StartupThrottle:
         claims = self._cached.claims.by_index(INDEX_SLOT, f"{request.slot.namespace}/{request.slot.name}")
         claim = next((entry for entry in claims if entry.uid == request.claim_uid), None)
         return now < queued.expires_at and claim is not None and claim.in_boot_window and not claim.status.job_name
+
+
+def _throttled_request(snapshot: SlotSnapshot) -> StartupRequest | None:
+    claim = snapshot.owning_claim
+    request = _startup_request(snapshot.slot, snapshot.group, claim) if claim is not None else None
+    return request if request is not None and request.is_throttled else None
 
 
 def _queue_order(request: StartupRequest) -> tuple[datetime, str]:

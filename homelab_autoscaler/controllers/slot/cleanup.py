@@ -1,0 +1,122 @@
+"""The steps that repair a slot's stored state and clean up after operations."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+def sync_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Keep the slot's pending shutdown and its finalizer consistent."""
+    return restart_if(pending_shutdown.sync(deps, snapshot), deps, snapshot)
+
+
+def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Finish returning a machine whose NodeReclaim was force-deleted."""
+    return restart_if(deps.restorer.finish_missed_return(snapshot), deps, snapshot)
+
+
+def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Delete Jobs that someone else has suspended or unsuspended. A reclaim deletes all Jobs by itself."""
+    return restart_if(not snapshot.is_reclaimed and tampering.delete_tampered_jobs(deps, snapshot), deps, snapshot)
+
+
+def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Rewrite the operator's annotations if they cannot be parsed."""
+    return restart_if(pending_shutdown.repair_annotations(deps, snapshot), deps, snapshot)
+
+
+def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Record when a lock without a usable expiry was first seen, and warn if the lock is unreadable."""
+    slot = deps.locks.record_first_seen(snapshot.slot)
+    lock = read_lock(slot)
+    if slot is not snapshot.slot and lock is not None and lock.unreadable:
+        message = f"the lock for {lock.describe()}: it holds one lock window; correct its annotations, or remove them"
+        deps.recorder.event(slot, "Warning", events.LOCK_UNREADABLE, message)
+    return restart_if(slot is not snapshot.slot, deps, snapshot)
+
+
+def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
+    ejected = snapshot.reclaim is not None and snapshot.is_reclaim_complete(snapshot.reclaim)
+    unlocked = ejected and not snapshot.unfinished_jobs() and deps.locks.clear_stale(snapshot.slot)
+    return restart_if(unlocked, deps, snapshot)
+
+
+def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Undo the drain of a machine that was claimed again before its shutdown Job was created."""
+    lock = read_lock(snapshot.slot)
+    if lock is None or lock.kind != LockKind.SCALE_DOWN or not deps.locks.can_take(lock):
+        return CONTINUE
+    if not _is_drain_obsolete(snapshot):
+        return CONTINUE
+    rollback.abort(deps, snapshot)
+    deps.locks.clear_stale(snapshot.slot)
+    return StepResult(deps.soon(snapshot.now), stop=not needs_monitor(snapshot))
+
+
+def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Remove a lock that has no operation, or wait until it expires if it is someone else's."""
+    claim, node, settle_until = snapshot.owning_claim, snapshot.node, snapshot.settle_until()
+    result = StepResult(settle_until)
+    error = deps.locks.conflict(snapshot.slot)
+    if error is not None and node is not None and undrain_patch(node) and _is_drain_obsolete(snapshot):
+        result |= StepResult(conditions=(waits.locked(error),))  # The lock prevents `abort_obsolete_drain`.
+    # A machine with a ready claim has no operation in progress, even if its last shutdown ended very recently.
+    is_serving = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
+    if (is_serving or settle_until is None) and not deps.locks.clear_stale(snapshot.slot) and error is not None:
+        result |= StepResult(error.until)
+    return result
+
+
+def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Record the identity of a ready machine on its slot if the readiness gate did not.
+
+    That happens if the claim was already ready, or the gate no longer held the lock.
+    """
+    slot, claim, node = snapshot.slot, snapshot.owning_claim, snapshot.node
+    if claim is None or claim.phase is not ClaimPhase.READY or node is None or read_lock(slot) is not None:
+        return CONTINUE
+    if snapshot.unusable_reason or snapshot.identity.unconfirmed:
+        return CONTINUE
+    existing = slot.metadata.annotations
+    missing = {key: value for key, value in identity_annotations(slot, node).items() if key not in existing}
+    if missing:
+        pending_shutdown.patch_slot_metadata(deps.client, slot, {"annotations": missing})
+    return CONTINUE
+
+
+def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Delete the node of an unclaimed machine that is proven off, and reset the slot's shutdown attempts.
+
+    If the machine only lost its heartbeat, the node is kept until the next startup. A kubelet that was disconnected or
+    hung does not register again, so the machine would keep running unnoticed.
+    """
+    inputs, result = snapshot.decision_input(), CONTINUE
+    if snapshot.power is PowerState.ON or matching_rule(inputs).name not in {RuleName.UNCLAIMED_OFF, RuleName.ENDED_OFF}:
+        return result
+    if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
+        result = StepResult(snapshot.now + timedelta(seconds=deps.settings.lease_silence))
+    if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.is_proven_off:
+        requeue_at = deps.node_deleter.step(snapshot, snapshot.shutdown_ended_at())
+        if requeue_at is not None:
+            return result | StepResult(requeue_at)
+    pending_shutdown.clean_up(deps, snapshot)
+    return result
+
+
+def probe_power_device(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Ask the slot's power device for its state, if a probe is due."""
+    return StepResult(probe_power(deps, snapshot))
+
+
+def _is_drain_obsolete(snapshot: SlotSnapshot) -> bool:
+    """Return whether a claim requests the machine again before a shutdown Job was created.
+
+    While a shutdown Job runs, and shortly afterwards, the machine may be powering off and the claim must wait.
+    """
+    is_requested = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
+    return (
+        is_requested and snapshot.settle_until() is None and not snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
+    )
+
+

@@ -1,0 +1,59 @@
+"""The step for a slot whose operation is in progress: it reports waits and hands the slot to the Job monitor."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """If an operation is in progress, make sure that it is monitored, report what it waits for and stop."""
+    if not needs_monitor(snapshot):
+        return CONTINUE
+    deps.denials.keep_pod_denial()
+    result = StepResult(rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
+    if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
+        result |= StepResult(conditions=(waits.predecessor_starting(predecessor_job.name),))
+    result |= _report_already_on_wait(deps, snapshot)
+    result |= _fail_stuck_startup(deps, snapshot)
+    return result | _report_blocked_jobs(deps, snapshot)
+
+
+def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report the wait of a pending claim whose machine is already on.
+
+    The claim first waits one lock timeout, in case a shutdown is still in progress, and then for any lock.
+    """
+    claim = snapshot.owning_claim
+    if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
+        return CONTINUE
+    until = startup_monitor.running_machine_wait_until(deps, snapshot, claim)
+    if until is not None:
+        return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (waits.lock_window(until),))
+    error = deps.locks.conflict(snapshot.slot)
+    return StepResult(error.until, (waits.locked(error),)) if error else CONTINUE
+
+
+def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Fail a startup that exceeds the stuck threshold. This also covers claims without a deadline."""
+    claim = snapshot.owning_claim
+    if claim is None or claim.phase is not ClaimPhase.BOOTING or claim.status.started_at is None or claim.deleting:
+        return CONTINUE
+    stuck_at = snapshot.timeout_start(claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
+    if snapshot.now < stuck_at:
+        return StepResult(stuck_at)
+    if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP:
+        end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP))
+    return CONTINUE
+
+
+def _report_blocked_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report why a Job's pod cannot start. The Job is not failed, because the pod may still start."""
+    result = CONTINUE
+    for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
+        cause, recheck_at = deps.pods.check_start_problem(job, snapshot.now)
+        result |= StepResult(recheck_at)
+        if cause:
+            cannot_start = waits.job_cannot_start(job.name, cause)
+            publish_if_changed(deps, snapshot, cannot_start, events.JOB_CANNOT_START)
+            result |= StepResult(conditions=(cannot_start,))
+    return result

@@ -1,0 +1,90 @@
+"""The steps that report a slot's state, and the status write at the end of each reconcile."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+_MANAGED_CONDITIONS: Final = (
+    SlotCondition.UNKNOWN_GROUP,
+    SlotCondition.INVALID_SLOT,
+    SlotCondition.EXHAUSTED,
+    SlotCondition.POWER_FLAPPING,
+    SlotCondition.NEEDS_HUMAN,
+    SlotCondition.PROTECTED,
+    SlotCondition.KUBELET_ALIVE,
+    SlotCondition.DRAIN_BLOCKED,
+    SlotCondition.ANNOTATION_UNREADABLE,
+    SlotCondition.LOCKED,
+    SlotCondition.WAITING,
+    SlotCondition.POWER_OWED,
+    SlotCondition.JOB_FAILED,
+    SlotCondition.JOB_LOST,
+    SlotCondition.TOKEN_NOT_MOUNTED,
+    SlotCondition.WRONG_MACHINE,
+    SlotCondition.SHARED_MACHINE_ID,
+    SlotCondition.CIRCUIT_LIMITS_DIFFER,
+    SlotCondition.POWER_MISMATCH,
+)
+"""The conditions that this controller sets while they apply and removes afterwards."""
+
+
+
+def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report a slot that is misconfigured, and stop. No operation runs for it."""
+    node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+    error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
+    if error is None:
+        return CONTINUE
+    publish_if_changed(deps, snapshot, error, error.type)
+    return StepResult(conditions=(error,), stop=True)
+
+
+def report_last_job_failure(_deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report why the slot's last Job failed."""
+    return StepResult(conditions=tuple(waits.last_job_failure(snapshot)))
+
+
+def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
+    """Copy the conditions that explain a delay to the active claim, and clear those that no longer apply."""
+    claim = snapshot.owning_claim
+    if claim is None or not claim.active:
+        return CONTINUE
+    copied = waits.for_claim(result.conditions)
+    copied_types = {entry.type for entry in copied}
+    cleared = [entry for entry in cleared_wait_conditions(claim) if entry.type not in copied_types]
+    try:
+        deps.claim_status.set_conditions(claim, *copied, *cleared)
+    except (ConflictError, NotFoundError):
+        return StepResult(deps.soon(snapshot.now))
+    return CONTINUE
+
+
+def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
+    """Write the slot's phase, the conditions of the steps and the conditions that every slot can have."""
+    slot, soon = snapshot.slot, deps.soon(snapshot.now)
+    identity = conditions.machine_identity_conditions(snapshot)
+    if snapshot.identity.wrong_machine:
+        publish_if_changed(deps, snapshot, identity[0], identity[0].type)
+    changes = [*result.conditions, *conditions.common_conditions(snapshot, deps.settings, deps.options.policy), *identity]
+    renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
+    if renamed is not None and all(entry.type != renamed.type for entry in changes):
+        changes.append(renamed)
+    changes += deps.startup_throttle.limit_mismatch_conditions(slot)
+    changes += [entry for entry in (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot)) if entry]
+
+    reported = {entry.type for entry in changes}
+    managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
+    publish_condition_warnings(deps.recorder, slot, changes)
+    if not deps.slot_status.write_reconciled(snapshot, changes, [kind for kind in managed if kind not in reported]):
+        return StepResult(soon)
+    expiry = next_history_expiry(slot.status, deps.settings)
+    return StepResult(max(expiry, soon) if expiry else None)
+
+
+def publish_if_changed(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, change: Condition, reason: str, event_type: Literal["Normal", "Warning"] = "Warning"
+) -> None:
+    """Publish an event for the condition, unless the slot already has it with the same message."""
+    existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)
+    if existing is None or existing.message != change.message:
+        deps.recorder.event(snapshot.slot, event_type, reason, change.message)

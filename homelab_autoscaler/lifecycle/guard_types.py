@@ -1,0 +1,163 @@
+"""What a guard reads and returns. The guards themselves are in `guards`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+class Effect(Enum):
+    """What a block does to an operation that has begun but has not sent its power command."""
+
+    DELAY = auto()
+    """A suspended Job is deleted and created again later. A drained Node stays cordoned."""
+    PAUSE = auto()
+    """Everything stays as it is, including a suspended Job."""
+    CANCEL = auto()
+    """A suspended Job is deleted, and the Node is uncordoned."""
+
+
+@dataclass(frozen=True, slots=True)
+class Blocked:
+    """The reason that an operation may not proceed now.
+
+    Attributes:
+        reason: The reason of the condition, in CamelCase.
+        message: The explanation for users. It must not change between reconciles, or each one would write the status.
+        until: When to check again, or None to wait for a watch event.
+        effect: What happens to work that has begun.
+        condition_type: The slot condition that reports the block. None if it is brief or reported elsewhere.
+        warning: The reason of a warning event to publish, or "".
+        extends_deadline: The wait does not count towards the claim's deadline.
+    """
+
+    reason: str
+    message: str
+    until: datetime | None = None
+    effect: Effect = Effect.DELAY
+    condition_type: str | None = SlotCondition.WAITING
+    warning: str = ""
+    extends_deadline: bool = False
+
+    @classmethod
+    def from_condition(cls, condition: Condition, until: datetime | None, effect: Effect = Effect.DELAY) -> Blocked:
+        """Return the block that this slot condition reports."""
+        return cls(condition.reason, condition.message, until, effect, condition.type)
+
+    @classmethod
+    def unreported(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
+        """Return a block that sets no condition. `explain` and dry run still show it."""
+        return cls(reason, message, until, effect, condition_type=None)
+
+    @property
+    def conditions(self) -> tuple[Condition, ...]:
+        """The slot condition that reports the block, if there is one."""
+        return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
+
+
+class OperatorState:
+    """What guards need to know beyond the slot's snapshot.
+
+    This base class knows nothing, so the guards that depend on it do not block. `explain` uses it, because it runs
+    outside the operator.
+    """
+
+    node_name = ""
+    """The Node that runs the operator, or "" if unknown."""
+    started_at: datetime | None = None
+
+    def pool_claims(self, _slot: Node, /) -> Sequence[NodeClaim]:
+        """Return the claims of all slots in the slot's pool."""
+        return ()
+
+    def has_slot_for(self, _node_name: str, /) -> bool:
+        """Return whether a slot names this Node."""
+        return True
+
+    def is_schedule_closed(self, _slot: Node, /) -> bool:
+        """Return whether the slot has a schedule whose window is closed."""
+        return False
+
+    def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:
+        """Return when the backoff after a denied Job ends, or None."""
+        return None
+
+    def lock_conflict(self, _slot: Node, /) -> LockHeldError | None:
+        """Return the error that acquiring the slot's lock would raise, or None."""
+        return None
+
+    def throttle(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
+        """Return why the startup has to wait for other startups, or None."""
+        return None
+
+    def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:
+        """Return when the Job's power devices may be used again, or None if they may be used now."""
+        return None
+
+
+class RunningOperatorState(OperatorState):
+    """The answers of a running operator.
+
+    Args:
+        deps: The lifecycle's dependencies.
+        uncached: Ask the API server instead of the caches about other startups.
+    """
+
+    def __init__(self, deps: Dependencies, *, uncached: bool = False) -> None:
+        self._deps = deps
+        self._uncached = uncached
+        self.node_name, self.started_at = deps.own_node, deps.started_at
+
+    def pool_claims(self, slot: Node, /) -> Sequence[NodeClaim]:
+        """Read the pool's claims from the cache."""
+        return pool_claims(self._deps.slots.by_index(INDEX_GROUP, f"{slot.namespace}/{slot.group}"), self._deps.claims)
+
+    def has_slot_for(self, node_name: str, /) -> bool:
+        """Look the Node name up in the cache."""
+        return bool(self._deps.slots_for_node(node_name))
+
+    def is_schedule_closed(self, slot: Node, /) -> bool:
+        """Evaluate the cached schedule at the current time."""
+        return self._deps.schedules.is_closed(slot)
+
+    def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
+        """Look up the denials that this process has seen."""
+        return self._deps.denials.jobs_blocked_until(SlotKey(*snapshot.key), snapshot.now)
+
+    def lock_conflict(self, slot: Node, /) -> LockHeldError | None:
+        """Compare the lock with this process's identity and Lease."""
+        return self._deps.locks.conflict(slot)
+
+    def throttle(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
+        """Queue a new startup. One that has a Job has left the queue, and only the uncached check applies to it."""
+        if self._uncached:
+            return self._deps.startup_throttle.check_uncached(snapshot)
+        return self._deps.startup_throttle.enqueue(snapshot) if job is None else None
+
+    def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
+        """Look up the cached Jobs that used the same devices."""
+        return self._deps.device_cooldown.available_at(job, now)
+
+
+@dataclass(frozen=True, slots=True)
+class GuardInput:
+    """Everything that a guard may read.
+
+    Attributes:
+        operation: The operation that is about to begin or continue.
+        snapshot: The slot and its related objects, from the caches or from the API server.
+        settings: The operator's settings.
+        operator: What only the running operator knows.
+        claim_uid: The claim that the operation is for, or "" for the shutdown of an unclaimed machine.
+        job: The operation's suspended Job, or None if it has none yet.
+    """
+
+    operation: Operation
+    snapshot: SlotSnapshot
+    settings: Settings
+    operator: OperatorState
+    claim_uid: str
+    job: Job | None = None
+
+    def after(self, seconds: float) -> datetime:
+        """Return the time that is this many seconds after the snapshot was read."""
+        return self.snapshot.now + timedelta(seconds=seconds)

@@ -1,0 +1,277 @@
+"""Guards: everything that can delay or forbid a startup or a shutdown.
+
+Each operation has one ordered list of guards, at the end of this file. The first guard that blocks decides. The slot
+controller, the uncached check before a Job is unsuspended, dry run, `explain` and the web UI all evaluate that list.
+
+To add a guard, write a function that returns `Blocked` or None, add it to a list, and add a case to
+test/faults/slots/test_guards.py. A guard must not write anything. See docs/design/state-machine.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+Guard = Callable[[GuardInput], Blocked | None]
+
+# Reasons that other modules react to.
+ADOPTING: Final = "Adopting"
+DEVICE_COOLDOWN: Final = "DeviceCooldown"
+POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
+
+
+def first_blocker(inputs: GuardInput) -> Blocked | None:
+    """Return the result of the first guard that blocks the operation, or None if it may proceed."""
+    guards = STARTUP_GUARDS if inputs.operation is Operation.START_NODE else SHUTDOWN_GUARDS
+    return next((blocked for guard in guards if (blocked := guard(inputs))), None)
+
+
+def reclaimed(inputs: GuardInput) -> Blocked | None:
+    """No power command may reach a machine that its owner has reclaimed."""
+    if not inputs.snapshot.is_reclaimed:
+        return None
+    return Blocked.unreported("Reclaimed", "the machine is in its owner's hands", Effect.CANCEL)
+
+
+def invalid_slot(inputs: GuardInput) -> Blocked | None:
+    """Do nothing if a spec is from a newer version, or if a slot in another namespace has the Node."""
+    message = inputs.snapshot.unsupported_spec or inputs.snapshot.namespace_conflict
+    return Blocked.unreported("InvalidSlot", message, Effect.CANCEL) if message else None
+
+
+def no_longer_requested(inputs: GuardInput) -> Blocked | None:
+    """The decision table must still request this operation for the same claim."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if (claim.uid if claim else "") != inputs.claim_uid:
+        message = "another claim owns the slot"
+    elif inputs.operation is Operation.START_NODE and inputs.job and claim and claim.status.power_requested_at:
+        message = "the machine was asked to start already: one power-on per claim"
+    elif next_event(snapshot.decision_input(unsuspending=inputs.job.uid if inputs.job else "")) is not inputs.operation:
+        message = f"the law does not ask for {inputs.operation} any more"
+    else:
+        return None
+    return Blocked.unreported("NotRequested", message, Effect.CANCEL)
+
+
+def frozen(inputs: GuardInput) -> Blocked | None:
+    """A freeze stops all power actions in a pool. Dry run is a freeze of every pool."""
+    freeze = inputs.snapshot.freeze
+    return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
+
+
+def api_denied(inputs: GuardInput) -> Blocked | None:
+    """Back off before creating another Job after the API server denied one, or its pod."""
+    until = inputs.operator.denied_until(inputs.snapshot) if inputs.job is None else None
+    if until is None:
+        return None
+    return Blocked.unreported("Denied", "the API server denied the previous Job", Effect.DELAY, until)
+
+
+def locked(inputs: GuardInput) -> Blocked | None:
+    """Wait for a lock that another process or tool holds."""
+    error = inputs.operator.lock_conflict(inputs.snapshot.slot)
+    return Blocked.from_condition(conditions.locked(error), error.until, Effect.PAUSE) if error else None
+
+
+def device_cooling_down(inputs: GuardInput) -> Blocked | None:
+    """Leave a pause between two Jobs that use the same power device."""
+    until = inputs.operator.cooldown_until(inputs.job, inputs.snapshot.now) if inputs.job else None
+    if until is None:
+        return None
+    return Blocked.unreported(DEVICE_COOLDOWN, "the power device was used a moment ago", Effect.PAUSE, until)
+
+
+def claim_expired(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine for a claim whose `expiresAt` has passed."""
+    claim = inputs.snapshot.owning_claim
+    if claim is None or not is_expired(claim, inputs.snapshot.now):
+        return None
+    return Blocked.unreported("Expired", "the time of its claim is over", Effect.CANCEL)
+
+
+def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
+    """The claim controller acts first on a claim that has no attempt number, too many attempts or no time left."""
+    claim, limit = inputs.snapshot.owning_claim, inputs.settings.max_attempts
+    if claim is None or (0 < claim.status.attempt <= limit and not is_past_deadline(claim, inputs.snapshot.now)):
+        return None
+    message = f"claim {claim.name} waits for the check of its attempt limit and deadline"
+    return Blocked.unreported("ClaimNotAdmitted", message, Effect.PAUSE)
+
+
+def schedule_closed(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine for a schedule whose window has closed. The schedule is about to release the claim."""
+    claim = inputs.snapshot.owning_claim
+    if claim is None or source_of(claim) is not SCHEDULE:
+        return None
+    if not inputs.operator.is_schedule_closed(inputs.snapshot.slot):
+        return None
+    until = inputs.after(inputs.settings.finalizer_poll)
+    return Blocked.unreported("WindowClosed", "the schedule's window has closed", Effect.DELAY, until)
+
+
+def node_renamed(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine that runs under a Node name which no slot has.
+
+    The startup would fail, and the following shutdown would kill pods on a Node that was never drained.
+    """
+    snapshot, name = inputs.snapshot, inputs.snapshot.identity.other_node_name
+    if not name or snapshot.node is None or snapshot.is_proven_off or inputs.operator.has_slot_for(name):
+        return None
+    until = inputs.after(inputs.settings.monitor_poll)
+    return Blocked.unreported("NodeRenamed", f'the machine runs as node "{name}"', Effect.DELAY, until)
+
+
+def startup_throttled(inputs: GuardInput) -> Blocked | None:
+    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
+    wait = inputs.operator.throttle(inputs.snapshot, inputs.job)
+    return replace(Blocked.from_condition(wait.condition, wait.until), extends_deadline=True) if wait else None
+
+
+def adoptable(inputs: GuardInput) -> Blocked | None:
+    """A running machine whose slot was never used gets a claim instead of a shutdown, if its pool adopts machines."""
+    snapshot, slot = inputs.snapshot, inputs.snapshot.slot
+    # Never adopt the manager's node. It would get the pool's label, which keeps the manager and all Jobs off it.
+    hosts_manager = slot.spec.kubernetes_node_name == inputs.operator.node_name and not slot.spec.allow_control_plane
+    if not _is_new(snapshot) or hosts_manager or not (snapshot.group and snapshot.group.spec.adopt_running_machines):
+        return None
+    return Blocked.unreported(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+
+
+def never_used(inputs: GuardInput) -> Blocked | None:
+    """Give users time to react before the first shutdown of a machine that was never claimed."""
+    snapshot = inputs.snapshot
+    if not _is_new(snapshot) or inputs.job is not None or snapshot.group is None:
+        return None
+    created = (entry.metadata.creation_timestamp for entry in (snapshot.slot, snapshot.group))
+    since = max((at for at in (inputs.operator.started_at, *created) if at), default=None)
+    until = since + timedelta(seconds=inputs.settings.never_used_wait) if since else snapshot.now
+    return Blocked.from_condition(conditions.never_used(until), until) if snapshot.now < until else None
+
+
+def _is_new(snapshot: SlotSnapshot) -> bool:
+    return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine
+
+
+def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
+    """A machine that its owner powered on stays on until they are done with it."""
+    if not inputs.snapshot.powered_on_by_owner:
+        return None
+    until = inputs.after(inputs.settings.finalizer_poll)
+    return Blocked.unreported(POWERED_ON_BY_OWNER, "the machine's owner powered it on", Effect.DELAY, until)
+
+
+def mass_failure(inputs: GuardInput) -> Blocked | None:
+    """Delay automatic shutdowns while much of the pool is unreachable. Deleting an active claim bypasses the delay."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if claim is not None and claim.active:
+        return None
+    failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
+    until = delayed_until(failure, 0, snapshot.now, inputs.settings)
+    return Blocked.from_condition(conditions.mass_failure_suspected(until), until) if until else None
+
+
+def return_grace(inputs: GuardInput) -> Blocked | None:
+    """Keep a machine on for a while after its owner returned it. They may still be sitting at it."""
+    until = inputs.snapshot.return_grace_until
+    return Blocked.from_condition(conditions.return_grace(until), until, Effect.CANCEL) if until else None
+
+
+def never_booted(inputs: GuardInput) -> Blocked | None:
+    """Try only one shutdown for a machine that never booted and cannot be reached. Its claim is about to end."""
+    claim = inputs.snapshot.owning_claim
+    if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
+        return None
+    until = inputs.after(inputs.settings.finalizer_poll)
+    return Blocked.unreported("Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until)
+
+
+def wrong_machine(inputs: GuardInput) -> Blocked | None:
+    """Run no Job while the Node is another slot's machine. A script might use the Node name to reach it."""
+    problem = inputs.snapshot.identity.wrong_machine
+    if not problem:
+        return None
+    message = f"{problem}: nothing is drained or switched off by the name of this node. {WRONG_MACHINE_HINT}"
+    return Blocked(SlotCondition.WRONG_MACHINE, message, None, Effect.CANCEL, SlotCondition.NEEDS_HUMAN)
+
+
+def protected_node(inputs: GuardInput) -> Blocked | None:
+    """Never power off a control plane node or the operator's own node, unless the slot allows it."""
+    node = inputs.snapshot.node
+    if node is None or inputs.snapshot.slot.spec.allow_control_plane:
+        return None
+    if marker := control_plane_marker(node):
+        message = f"node {node.name} has a control-plane role ({marker}): set spec.allowControlPlane to power it off"
+    elif node.name == inputs.operator.node_name:
+        message = f"node {node.name} runs this manager: move the manager, or set spec.allowControlPlane"
+    else:
+        return None
+    return Blocked("NodeProtected", message, None, Effect.CANCEL, SlotCondition.PROTECTED, events.NODE_PROTECTED)
+
+
+def flapping(inputs: GuardInput) -> Blocked | None:
+    """Pause a slot that was shut down too often within the flapping window."""
+    record = inputs.snapshot.shutdown_record
+    until = record.flapping_until(inputs.snapshot.now, inputs.settings)
+    if until is None or _is_counted(inputs):
+        return None
+    window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
+    message = f"{len(record.start_times)} shutdowns within {window}: pausing until {format_time(until)}"
+    reason = events.POWER_FLAPPING
+    return Blocked(reason, message, until, condition_type=SlotCondition.POWER_FLAPPING, warning=reason)
+
+
+def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
+    """Pause after too many shutdown Jobs in a row have left the machine on."""
+    slot, last_error = inputs.snapshot.slot, inputs.snapshot.shutdown_record.last_error
+    until = next_attempt(inputs.snapshot, inputs.settings)
+    if not isinstance(until, datetime) or _is_counted(inputs):
+        return None
+    suspect = "the shutdown script" if slot.spec.shutdown_pod_spec else "what its slot says under power"
+    message = (
+        f"{inputs.settings.max_attempts} shutdown Jobs did not switch machine {slot.name} off"
+        f"{f' ({last_error})' if last_error else ''}: pausing until {format_time(until)}; "
+        f"check {suspect}, or switch it off by hand"
+    )
+    reason = events.SHUTDOWN_ATTEMPT_LIMIT_REACHED
+    return Blocked(reason, message, until, condition_type=SlotCondition.NEEDS_HUMAN, warning=reason)
+
+
+def _is_counted(inputs: GuardInput) -> bool:
+    """Return whether this shutdown has passed the limits already. It must not be blocked by its own count."""
+    return inputs.job is not None or can_reuse_sequence(inputs.snapshot)
+
+
+STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
+    reclaimed,
+    invalid_slot,
+    no_longer_requested,
+    claim_expired,
+    frozen,
+    claim_not_admitted,
+    schedule_closed,
+    node_renamed,
+    api_denied,
+    locked,
+    startup_throttled,
+    device_cooling_down,
+)
+
+SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
+    reclaimed,
+    invalid_slot,
+    no_longer_requested,
+    frozen,
+    adoptable,
+    never_used,
+    powered_on_by_owner,
+    mass_failure,
+    return_grace,
+    api_denied,
+    never_booted,
+    wrong_machine,
+    protected_node,
+    flapping,
+    attempts_exhausted,
+    locked,
+    device_cooling_down,
+)

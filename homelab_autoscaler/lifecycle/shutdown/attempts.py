@@ -1,0 +1,39 @@
+"""Sequence numbers and attempt counts of shutdowns. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+def next_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
+    """Return the number of the next shutdown attempt, or the end of the pause if the attempts are used up.
+
+    Attempts are counted on the owning claim, or in the slot's shutdown record if there is no claim.
+    """
+    claim, record = snapshot.owning_claim, snapshot.shutdown_record
+    attempts = claim.status.shutdown_attempts if claim else record.attempts
+    last_attempt_at = claim.status.last_shutdown_attempt_at if claim else record.last_attempt_at
+    return next_attempt_or_retry_at(attempts, last_attempt_at, snapshot.now, settings)
+
+
+def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
+    """Return whether the current sequence number is locked for this requester and has no Job yet.
+
+    A Job is counted only after it exists. A Job that was counted and is now missing may have sent its command, so
+    it is not created again.
+    """
+    claim, record = snapshot.owning_claim, snapshot.shutdown_record
+    lock = read_lock(snapshot.slot)
+    current_sequence = shutdown_sequence(snapshot.slot)
+    if lock is None or lock.kind != LockKind.SCALE_DOWN or not current_sequence:
+        return False
+    name = shutdown_job_name(snapshot.slot, current_sequence)
+    if (record.job_name, record.claim_uid) != (name, claim.uid if claim else ""):
+        return False
+    if any(job.name == name for job in snapshot.jobs):
+        return False
+    if claim is not None:
+        return claim.status.shutdown_job_name != name
+    return record.counted_job != name
+
+

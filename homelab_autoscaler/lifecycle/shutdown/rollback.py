@@ -1,0 +1,136 @@
+"""Pauses, aborts or rolls back a shutdown that has not sent its power command."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+log = structlog.get_logger(__name__)
+
+
+def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
+    """Roll back a shutdown that was blocked after its Job was created, as far as the block's effect requires."""
+    job = ctx.require_job()
+    if blocked.effect is Effect.DELAY:
+        delete_and_uncount_job(ctx)
+    elif blocked.effect is Effect.CANCEL:
+        if job.suspended:
+            ctx.deps.jobs.cancel(job)
+        abort(ctx.deps, ctx.snapshot, blocked.message)
+
+
+def delete_and_uncount_job(ctx: TransitionContext) -> None:
+    """Delete the suspended Job and take back its attempt. The lock stays, and the Job's name can be used again."""
+    deps, job = ctx.deps, ctx.require_job()
+    deps.jobs.delete(job)
+    if ctx.claim is not None:
+        deps.claim_status.revert_shutdown_attempt(ctx.claim, job.name)
+        return
+    slot = deps.locks.refresh_slot(ctx.slot)
+    record = ShutdownRecord.read(slot)
+    if record.counted_job == job.name:
+        annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: record.without_attempt().serialize()}
+        deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
+
+
+def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
+    """Abort a shutdown whose Job has not run: remove the cordon and taint and release the lock.
+
+    If the uncordon is denied, the rest still happens. The readiness gate retries it and reports the error.
+    """
+    uncordon_error = None
+    if snapshot.node is not None:
+        _, uncordon_error = deps.node_patcher.try_apply(snapshot.node, undrain_patch(snapshot.node))
+    close(deps, snapshot)
+    message = reason or f"machine {snapshot.slot.name} is wanted again"
+    deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
+    if uncordon_error is not None and snapshot.node is not None:
+        message = f"node {snapshot.node.name} stays cordoned: {uncordon_error.message}"
+        deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_REFUSED, message)
+
+
+def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Pause a drain in progress during a freeze. The cordon and taint stay.
+
+    The drain timeout restarts when the freeze ends. To record that now, the drain's start is set to the end of the
+    freeze. `current_drain_start` ignores a start in the future, so neither a crash nor an early unfreeze shortens
+    the timeout.
+    """
+    freeze = snapshot.freeze
+    if freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
+        return
+    record = snapshot.shutdown_record.with_drain_paused(
+        freeze.until or snapshot.now.replace(microsecond=0) + MAX_FREEZE_DURATION
+    )
+    deps.locks.acquire(snapshot.slot, LockKind.SCALE_DOWN, {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()})
+
+
+def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
+    """Release the lock and close the shutdown record without a power command having been sent.
+
+    If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
+    """
+    slot = latest_slot(deps, snapshot)
+    record = ShutdownRecord.read(slot)
+    if job_name and record.in_progress and record.job_name != job_name:
+        return
+    deps.locks.release_and_annotate(
+        slot, {names.ANNOTATION_SHUTDOWN_LEDGER: record.aborted().serialize()} if record.in_progress else {}
+    )
+
+
+def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
+    """Roll back a shutdown whose Job is unsuspended but whose pod the API server denies.
+
+    This runs in the slot controller and not in the monitor. Otherwise the slot controller could see the Job gone
+    before the shutdown record explains why.
+
+    Returns:
+        When to check again, or None if there is nothing to wait for.
+    """
+    job = next(iter(snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)), None)
+    if job is None or job.deleting or not was_unsuspended_by_operator(job):
+        return None
+    slot_key = SlotKey(*snapshot.key)
+    deps.denials.keep_pod_denial()
+    if job.status.active:
+        deps.denials.record_pod_created(slot_key)
+    denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
+    if denial_message:
+        deps.denials.record_pod_denied(slot_key, job.name, denial_message)
+        roll_back(deps, snapshot, job.name, denial_message)
+        return deps.soon(snapshot.now)
+    pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
+    next_poll_at = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    return pod_check_at if pod_check_at is None or pod_check_at > snapshot.now else next_poll_at
+
+
+def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:
+    """Undo a shutdown after a denial that followed the drain. No attempt is counted.
+
+    The cordon and taint are removed first, because they keep pods off the Node. After a crash in between, the
+    sequence number is still open and the next reconcile runs into the same denial. A denial of the uncordon or of
+    the claim update does not stop the remaining steps.
+    """
+    deps.denials.record_rollback()
+    if snapshot.node is not None:
+        deps.node_patcher.uncordon(snapshot.node.name)
+    if snapshot.owning_claim is not None:
+        try:
+            deps.claim_status.revert_shutdown_attempt(snapshot.owning_claim, job_name)
+        except ApiError as error:
+            log.warning(
+                "failed to roll back shutdown attempt count",
+                slot=snapshot.slot.name,
+                job=job_name,
+                error=str(error),
+            )
+    try:
+        slot = deps.locks.refresh_slot(snapshot.slot)
+    except NotFoundError:
+        return
+    record = ShutdownRecord.read(slot).rolled_back(job_name)
+    deps.locks.release(slot, {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()})
+    deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name}: {reason}")
+
+

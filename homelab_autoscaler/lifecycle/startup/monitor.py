@@ -1,0 +1,292 @@
+"""Monitors a startup from its unsuspended Job to the readiness gate, and records how it ended.
+
+`check` finds out whether the startup has ended. The functions that take a `TransitionContext` are the callbacks that
+record a failure. See docs/design/state-machine.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
+    """Check the startup once, from the unsuspended Job through the readiness gate.
+
+    Returns:
+        How the startup ended, or else the latest time to requeue. None if there is nothing to monitor.
+    """
+    group = snapshot.group
+    if group is None:
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    predecessor_job = takeover.running_predecessor_job(snapshot)
+    if predecessor_job is not None:
+        return _wait_for_predecessor(deps, snapshot, predecessor_job)
+    job = next((job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and _belongs_to_claim(job, claim)), None)
+    if job is not None and not job.suspended and claim.status.power_requested_at is None:
+        requested_at = job_timeout_start(job, snapshot.now)
+        message = launch.power_requested_message(job.name, snapshot.slot.name)
+        claim = deps.claim_status.record_commit(claim, message, power_requested=True, at=requested_at)
+    if job is not None and not (job.finished and job.succeeded):
+        return (
+            check_finished_job(deps, snapshot, claim, job)
+            if job.failed
+            else _wait_for_job(deps, snapshot, claim, job)
+        )
+    if claim.phase is ClaimPhase.PENDING:
+        return _use_running_machine(deps, snapshot, claim)
+    if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
+        return None  # The slot controller retries the startup.
+    return _run_readiness_gate(deps, snapshot, claim, group, job)
+
+
+def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job) -> OperationEnd | datetime:
+    """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran."""
+    # A new leader must own the lock, because the unlock also updates the pending shutdown.
+    deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
+    if job.succeeded:
+        return OperationEnd(EndEvent.JOB_COMPLETED, claim=claim)
+    run_status = deps.pods.run_status(job, job_ended_at(job) or snapshot.now, snapshot.now)
+    if run_status is RunStatus.UNDETERMINED:
+        return deps.soon(snapshot.now)
+    deps.power_status.record_once(snapshot, job)
+    failure = job.condition("Failed")
+    message = deps.pods.failure_message(job, failure.message if failure else "", run_status)
+    return _failure(claim, message, run_status, timed_out=failure is not None and failure.reason == "DeadlineExceeded")
+
+
+def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out: bool) -> OperationEnd:
+    return OperationEnd(
+        EndEvent.JOB_TIMEOUT if timed_out else EndEvent.JOB_FAILED,
+        reason=Reason.STARTUP_JOB_TIMEOUT if timed_out else Reason.STARTUP_JOB_FAILED,
+        message=message,
+        claim=claim,
+        never_ran=run_status is RunStatus.NEVER_RAN,
+    )
+
+
+def fail_claim(ctx: TransitionContext) -> None:
+    """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
+    claim = ctx.require_claim()
+    if not claim.in_boot_window:
+        return
+    fresh_claim = ctx.deps.client.get(NodeClaim, claim.name, claim.namespace)
+    if fresh_claim.uid == claim.uid and fresh_claim.in_boot_window:
+        ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
+
+
+def unlock(ctx: TransitionContext) -> None:
+    """Release the lock. If no power command was sent, the same patch cancels the pending shutdown."""
+    cancelled = pending_shutdown.cancelled_annotation(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
+    ctx.deps.locks.release(ctx.slot, cancelled)
+
+
+def fail_stuck_claim(ctx: TransitionContext) -> None:
+    """Fail the claim of a stuck startup and remove its lock, which an earlier process may have taken."""
+    ctx.deps.claim_status.fail(ctx.require_claim(), Reason.STUCK_TRANSITION, "the boot came to no end")
+    ctx.deps.locks.clear_stale(ctx.slot)
+
+
+def _run_readiness_gate(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, job: Job | None
+) -> OperationEnd | datetime | None:
+    if job is None:
+        claim = _report_missing_job(deps, snapshot, claim)
+        return readiness.check(deps, snapshot, claim, group, GateStart(claim.status.started_at or snapshot.now))
+    deps.power_status.record_once(snapshot, job)
+    ended = job_ended_at(job) or snapshot.now
+    requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended
+    if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
+        # The Job was taken over. Count from when this claim started, so that it gets the full timeout.
+        ended, requested_at = max(ended, claim.status.started_at), max(requested_at, claim.status.started_at)
+    return readiness.check(deps, 
+        snapshot, claim, group, GateStart(ended, requested_at, lambda: _driver_message(deps, job))
+    )
+
+
+def _driver_message(deps: Dependencies, job: Job) -> str:
+    """Return the power driver's termination message, or "" for a script or if the pod is gone."""
+    deps.pods.observe(job)
+    return deps.pods.driver_message(job)
+
+
+def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+    """Report that the startup Job has disappeared, and return the updated claim.
+
+    This neither fails the claim nor sends a second power command. A Job that is older than its TTL is not reported.
+    It must have succeeded, because a failure would have ended the claim.
+    """
+    name, requested_at = claim.status.job_name, claim.status.power_requested_at
+    if name != startup_job_name(claim.name, claim.uid):
+        return claim  # The Job was taken over from another claim, which requires that it succeeded.
+    already_reported = claim.condition(ClaimCondition.JOB_LOST)
+    job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
+    if (
+        not name
+        or already_reported is not None
+        or (requested_at is not None and snapshot.now >= requested_at + job_ttl)
+    ):
+        return claim
+    try:
+        job = deps.client.get(Job, name, snapshot.slot.namespace)
+    except NotFoundError:
+        job = None
+    if job is not None and job_slot_name(job) == snapshot.slot.name:
+        return claim  # The cache is stale.
+    message = f"Job {name} is gone, and nobody saw how it ended"
+    deps.recorder.event(claim, "Warning", events.JOB_VANISHED, message)
+    return deps.claim_status.set_conditions(claim, job_lost_condition(events.JOB_VANISHED, message))
+
+
+def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> datetime:
+    """Wait for the superseded claim's startup Job, which powers on the same machine.
+
+    The Job controller normally enforces the Job's deadline. If it has not done so one poll interval later, the Job
+    is deleted here.
+    """
+    deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
+    timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
+    deadline = job_timeout_start(job, snapshot.now) + timedelta(seconds=timeout + deps.settings.monitor_poll)
+    if snapshot.now >= deadline:
+        deps.jobs.delete(job)
+    return max(deadline, deps.soon(snapshot.now))
+
+
+def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job) -> OperationEnd | datetime | None:
+    """Monitor an unfinished startup Job, and delete it if it is failing or overdue."""
+    deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
+    if job.status.active:
+        deps.denials.record_pod_created(SlotKey(*snapshot.key))
+    denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
+    if denial_message:
+        return _roll_back_denied_pod(deps, snapshot, claim, job, denial_message)
+    failure_target = job.condition("FailureTarget")
+    if failure_target is not None or snapshot.now >= job_timeout_start(job, snapshot.now) + deps.pods.pod_timeout:
+        deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
+    if failure_target is not None and failure_target.last_transition_time is not None:
+        fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
+        if snapshot.now >= fail_at:
+            run_status = deps.pods.run_status(job, fail_at - deps.pods.pod_timeout, snapshot.now)
+            deps.jobs.delete(job)
+            timed_out = failure_target.reason == "DeadlineExceeded"
+            message = deps.pods.failure_message(job, failure_target.message, run_status)
+            return _failure(claim, message, run_status, timed_out=timed_out)
+        return fail_at
+    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))
+    timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
+    # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
+    deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
+    if snapshot.now >= deadline and is_awaiting_unsuspend(job) and _may_be_denied(deps, snapshot):
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    if snapshot.now >= deadline:
+        deps.jobs.delete(job)
+        detail = f"it did not finish within {format_duration(timeout)}"
+        message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
+        return _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True)
+    pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
+    return deadline if pod_check_at is None or pod_check_at <= snapshot.now else min(deadline, pod_check_at)
+
+
+def _may_be_denied(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether an API denial may be the reason that the Job is still suspended.
+
+    In that case the startup has not failed, and the claim's deadline ends it instead. A process that has just
+    started does not know its denials yet and assumes that there is one.
+    """
+    return not deps.denials.is_warmed_up or deps.denials.next_retry_at(SlotKey(*snapshot.key)) is not None
+
+
+def _roll_back_denied_pod(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job, denial_message: str
+) -> datetime | None:
+    """Roll back a startup whose Job was deleted because its pod was denied. No attempt is counted.
+
+    The claim is updated first, because no retry happens while it records a power request. A crash between the two
+    writes leaves an unnecessary pending shutdown on the slot, which does not affect the retry.
+    """
+    deps.denials.record_pod_denied(SlotKey(*snapshot.key), job.name, denial_message)
+    deps.claim_status.reset_startup(claim, f"Job {job.name} was withdrawn: {denial_message}")
+    try:
+        slot = deps.locks.refresh_slot(snapshot.slot)
+    except NotFoundError:
+        return None
+    deps.locks.release(slot, pending_shutdown.cancelled_annotation(slot, claim.uid))
+    message = f"Job {job.name} was withdrawn, since its pod is refused: {denial_message}"
+    deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
+    return None
+
+
+def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Return how long the claim of an already running machine must wait, or None if it can proceed.
+
+    A power-off whose Job is no longer visible may still take effect. The claim waits one lock timeout to rule that
+    out.
+    """
+    if source_of(claim).machine_already_running:
+        return None
+    if snapshot.claimed_during_return_grace(claim):
+        # No command was sent while the machine was reclaimed, so only recorded shutdowns matter.
+        last_activity = list(snapshot.shutdown_record.start_times)
+    else:
+        last_activity = [end for job in snapshot.jobs if (end := job_ended_at(job))]
+        last_activity.append(claim.metadata.creation_timestamp or snapshot.now)
+    if not last_activity:
+        return None
+    until = max(last_activity) + timedelta(seconds=deps.settings.lock_timeout)
+    return until if snapshot.now < until else None
+
+
+def _use_running_machine(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
+    """Commit a pending claim to a machine that is already on, then run the readiness gate.
+
+    The claim first waits until `running_machine_wait_until`, because an earlier power-off may still take effect.
+    """
+    if snapshot.power is not PowerState.ON:
+        return None
+    if snapshot.identity.wrong_machine:
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The Node is another slot's machine.
+    if claim.committed and claim.status.started_at is not None:
+        group = snapshot.group
+        assert group is not None
+        return readiness.check(deps, snapshot, claim, group, GateStart(claim.status.started_at))
+    if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    until = running_machine_wait_until(deps, snapshot, claim)
+    if until is not None:
+        return _sample_heartbeat_before(deps, snapshot, until)
+    ctx = TransitionContext(deps, snapshot)
+    try:
+        launch.lock_slot(ctx)
+    except LockHeldError as error:
+        deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
+        raise
+    fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
+    if fresh_claim.uid == claim.uid and fresh_claim.wants_machine:
+        message = f"machine {snapshot.slot.name} was on already"
+        ctx.claim = fresh_claim
+        launch.add_claim_finalizer(ctx)
+        deps.claim_status.record_commit(ctx.claim, message, power_requested=False)
+    # Only a fallback: the claim's watch event normally comes first.
+    return deps.soon(snapshot.now)
+
+
+def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:
+    """Read the kubelet's Lease shortly before the wait ends, so that the gate can detect a renewal."""
+    sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
+    if snapshot.now < sample_at:
+        return sample_at
+    deps.heartbeats.renewed_recently(snapshot.node)
+    return until
+
+
+def job_lost_condition(reason: str, message: str) -> Condition:
+    """Return the `JobLost` condition for a claim whose startup continues without its Job."""
+    outlook = "whether its machine comes is seen by its node, until the claim's deadline"
+    return new_condition(ClaimCondition.JOB_LOST, True, reason, f"{message}: {outlook}")
+
+
+def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
+    """Return whether the Job was created for the claim or was taken over by it."""
+    return is_requested_by(job, claim.uid) or (
+        job.name == claim.status.job_name and claim.status.power_requested_at is not None
+    )
+
+

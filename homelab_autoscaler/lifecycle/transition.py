@@ -1,0 +1,110 @@
+"""The values that the callbacks of a state machine transition share. See `fsm` for the transitions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+
+class EndEvent(StrEnum):
+    """An event that ends an operation. The events that begin one are in `phase.Operation`."""
+
+    JOB_COMPLETED = "JobCompleted"
+    JOB_FAILED = "JobFailed"
+    JOB_TIMEOUT = "JobTimeout"
+    FORCE_CLEANUP = "ForceCleanup"
+
+
+@dataclass(frozen=True, slots=True)
+class OperationEnd:
+    """How an operation ended. A monitor finds this out, and the transition for `event` records it.
+
+    Attributes:
+        event: The event to trigger.
+        job_name: The operation's Job, or "" if it has none.
+        reason: The reason for the claim's status or for the warning event.
+        message: What went wrong, for users.
+        claim: The claim as the monitor last read or wrote it.
+        node: The Node that passed the readiness gate.
+        never_ran: It is certain that no container of the Job ran, so no power command was sent.
+        unreachable: The power driver could not reach the machine.
+        last_error: The error that the power driver or the pod reported.
+    """
+
+    event: EndEvent
+    job_name: str = ""
+    reason: str = ""
+    message: str = ""
+    claim: NodeClaim | None = None
+    node: CoreNode | None = None
+    never_ran: bool = False
+    unreachable: bool = False
+    last_error: str = ""
+
+
+class RequeueError(Exception):
+    """Raised by a callback that cannot finish yet. The state does not change, and a later reconcile continues.
+
+    Attributes:
+        requeue_at: When to try again, or None to wait for a watch event.
+        conditions: Slot conditions that explain the wait.
+    """
+
+    def __init__(self, requeue_at: datetime | None, *conditions: Condition) -> None:
+        super().__init__(requeue_at)
+        self.requeue_at = requeue_at
+        self.conditions = conditions
+
+
+class TransitionContext:
+    """The argument of every condition and callback. Callbacks update it with the objects that they write.
+
+    Attributes:
+        deps: The lifecycle's dependencies.
+        snapshot: The slot and its related objects, as read before the transition.
+        slot: The latest version of the slot.
+        claim: The latest version of the owning claim, or None.
+        job: The operation's Job. It is set from the start if an interrupted transition left it suspended.
+        job_exists: False once it is known that the Job was never created.
+        inherited: The startup of a superseded claim that this one takes over.
+    """
+
+    def __init__(
+        self, deps: Dependencies, snapshot: SlotSnapshot, job: Job | None = None, end: OperationEnd | None = None
+    ) -> None:
+        self.deps = deps
+        self.snapshot = snapshot
+        self.slot = snapshot.slot
+        self.claim = (end and end.claim) or snapshot.owning_claim
+        self.job = job
+        self.job_exists = True
+        self.inherited: InheritedStartup | None = None
+        self._end = end
+
+    @cached_property
+    def blocked(self) -> Blocked | None:
+        """The result of the guards of the operation that is due. They are evaluated once."""
+        operation = next_event(self.snapshot.decision_input(unsuspending=self.job.uid if self.job else ""))
+        assert operation is not None
+        state = RunningOperatorState(self.deps)
+        return first_blocker(GuardInput(operation, self.snapshot, self.deps.settings, state, self.claim_uid, self.job))
+
+    @property
+    def claim_uid(self) -> str:
+        """The UID of the owning claim, or "" if there is none."""
+        return self.claim.uid if self.claim else ""
+
+    @property
+    def end(self) -> OperationEnd:
+        """How the operation ended. Only for the transitions of an `EndEvent`."""
+        assert self._end is not None
+        return self._end
+
+    def require_claim(self) -> NodeClaim:
+        """Return the claim. Every startup has one."""
+        assert self.claim is not None
+        return self.claim
+
+    def require_job(self) -> Job:
+        """Return the Job. Only for callbacks that run after it was created."""
+        assert self.job is not None
+        return self.job
