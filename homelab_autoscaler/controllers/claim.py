@@ -16,13 +16,16 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
+from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
+    Group,
     Node,
     NodeClaim,
     NodeClaimSpec,
+    NodeReclaim,
     PowerState,
     Reason,
     SlotCondition,
@@ -34,7 +37,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
 from homelab_autoscaler.lifecycle import pending_shutdown
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
@@ -48,7 +51,8 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_NODE_NAME
 from homelab_autoscaler.phase import can_finalize_claim, describe_deletion
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import ConflictError, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 from homelab_autoscaler.slot.freeze import updated_claim_pause
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_shutdown
@@ -56,17 +60,9 @@ from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.claim.create import ClaimFactory
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
-    from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
-    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
-    from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.pod_policy import PodPolicy
-    from homelab_autoscaler.runtime import Client, Clock, Lister, Request
-    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.runtime import Request
 
 log = structlog.get_logger(__name__)
 
@@ -74,44 +70,16 @@ log = structlog.get_logger(__name__)
 class ClaimReconciler:
     """Reconciles NodeClaims."""
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        settings: Settings,
-        snapshots: CachedSnapshotReader,
-        claims: Lister[NodeClaim],
-        slots: Lister[Node],
-        claim_status: ClaimStatusWriter,
-        factory: ClaimFactory,
-        slot_conditions: SlotConditionWriter,
-        node_deleter: NodeDeleter,
-        policy: PodPolicy,
-        denials: ApiDenials,
-        locks: SlotLocks,
-    ) -> None:
-        self._client = client
-        self._clock = clock
-        self._settings = settings
-        self._snapshots = snapshots
-        self._claims = claims
-        self._slots = slots
-        self._claim_status = claim_status
-        self._factory = factory
-        self._slot_conditions = slot_conditions
-        self._node_deleter = node_deleter
-        self._policy = policy
-        self._denials = denials
-        self._locks = locks
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one claim."""
-        claim = self._claims.get(request.name, request.namespace)
+        claim = self._deps.claims.get(request.name, request.namespace)
         if claim is None:
             return Result()
-        snapshot = self._snapshots.read(claim.namespace, claim.slot_name)
-        now = self._clock.now()
+        snapshot = self._deps.snapshots.read(claim.namespace, claim.slot_name)
+        now = self._deps.clock.now()
         if snapshot is None:
             requeue_at = self._reconcile_without_slot(claim, now)
         elif claim.spec.unsupported_reason and claim.wants_machine and not (snapshot.reclaim or snapshot.slot.deleting):
@@ -123,14 +91,14 @@ class ClaimReconciler:
         else:
             requeue_at = self._reconcile_finished(snapshot, claim)
         if requeue_at is None:
-            return Result(requeue_after=self._settings.idle_resync)
+            return Result(requeue_after=self._deps.settings.idle_resync)
         return Result(requeue_after=max(0.01, (requeue_at - now).total_seconds()))
 
     def _reconcile_active(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
         """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
         failure = self._find_immediate_failure(snapshot, claim)
         if failure is not None:
-            self._claim_status.fail(claim, *failure)
+            self._deps.claim_status.fail(claim, *failure)
             return None
         if claim.deleting:
             return self._reconcile_deleting(snapshot, claim)
@@ -142,11 +110,11 @@ class ClaimReconciler:
         if is_expired(claim, snapshot.now):
             self._expire(claim)
             return None
-        claim = self._claim_status.update_observed_generation(claim)
+        claim = self._deps.claim_status.update_observed_generation(claim)
         if claim.phase is ClaimPhase.READY:
             if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
-                claim = self._claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
-            return self._check_heartbeat(snapshot, self._claim_status.clear_deadline(claim))
+                claim = self._deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
+            return self._check_heartbeat(snapshot, self._deps.claim_status.clear_deadline(claim))
         if not self._enforce_startup_limits(snapshot, claim):
             self._update_no_deadline_condition(claim)
         return claim.spec.deadline_at
@@ -154,16 +122,16 @@ class ClaimReconciler:
     def _update_no_deadline_condition(self, claim: NodeClaim) -> None:
         """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
         if claim.spec.deadline_at is None:
-            self._claim_status.set_conditions(claim, _NO_DEADLINE)
+            self._deps.claim_status.set_conditions(claim, _NO_DEADLINE)
         elif is_condition_true(claim, ClaimCondition.NO_DEADLINE):
-            self._claim_status.set_conditions(claim, _DEADLINE_SET)
+            self._deps.claim_status.set_conditions(claim, _DEADLINE_SET)
 
     def _requeue_by_expiry(self, claim: NodeClaim, requeue_at: datetime | None, now: datetime) -> datetime | None:
         """Bring the requeue time forward to the claim's expiry if that is earlier."""
         expires_at = claim.spec.expires_at
         if expires_at is None or expires_at <= now or not claim.wants_machine:
             return requeue_at
-        return min(expires_at, requeue_at or now + timedelta(seconds=self._settings.idle_resync))
+        return min(expires_at, requeue_at or now + timedelta(seconds=self._deps.settings.idle_resync))
 
     def _expire(self, claim: NodeClaim) -> None:
         """End an expired claim as if its creator had released it.
@@ -172,10 +140,10 @@ class ClaimReconciler:
         schedule does not mistake it for a claim that a user deleted.
         """
         if claim.committed or claim.phase is not ClaimPhase.PENDING:
-            self._factory.expire(claim)
+            self._deps.claim_factory.expire(claim)
             return
         expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
-        self._claim_status.transition(
+        self._deps.claim_status.transition(
             claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {expires_at}: no boot had begun"
         )
 
@@ -191,14 +159,14 @@ class ClaimReconciler:
         body: JsonObject = {"metadata": metadata}
         if pause.deadline is not None and claim.in_boot_window:
             body["spec"] = {"deadlineAt": format_time(pause.deadline)}
-        return self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
+        return self._deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 
     def _restore_finalizer(self, claim: NodeClaim, now: datetime) -> datetime:
         """Add a removed finalizer back. Without it, deleting the claim would not wait for the shutdown."""
         finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
         metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
         log.warning("restored the removed finalizer of a claim", claim=claim.name)
-        self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+        self._deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
         return now
 
     def _find_immediate_failure(self, snapshot: SlotSnapshot, claim: NodeClaim) -> tuple[Reason, str] | None:
@@ -215,8 +183,8 @@ class ClaimReconciler:
         if snapshot.slot.deleting and not claim.deleting:
             return Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted"
         if claim.phase is ClaimPhase.PENDING and not claim.committed:
-            node_slots = self._slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-            config_error = conditions.find_config_error(snapshot, node_slots, self._policy)
+            node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+            config_error = conditions.find_config_error(snapshot, node_slots, self._deps.options.policy)
             if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
                 return Reason.INVALID_SLOT, config_error.message
         return None
@@ -229,30 +197,30 @@ class ClaimReconciler:
         ):
             slot = self._record_summary(slot, finished)
         last_claim = slot.status.last_claim
-        return self._claim_status.set_attempt(
-            claim, next_attempt(last_claim, claim.spec.call, snapshot.now, self._settings)
+        return self._deps.claim_status.set_attempt(
+            claim, next_attempt(last_claim, claim.spec.call, snapshot.now, self._deps.settings)
         )
 
     def _enforce_startup_limits(self, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         """Fail the claim if it exceeded the attempt limit or its deadline. Return True if it was failed."""
-        if claim.phase is ClaimPhase.PENDING and claim.status.attempt > self._settings.max_attempts:
-            message = f"{self._settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
-            self._claim_status.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, message)
+        if claim.phase is ClaimPhase.PENDING and claim.status.attempt > self._deps.settings.max_attempts:
+            message = f"{self._deps.settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
+            self._deps.claim_status.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, message)
             return True
         if is_past_deadline(claim, snapshot.now):
             requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
-            denial_message = self._denials.summary(SlotKey(*snapshot.key))
+            denial_message = self._deps.denials.summary(SlotKey(*snapshot.key))
             message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
             lock_message = self._describe_delaying_lock(snapshot, claim)
             if lock_message:
-                self._claim_status.fail(claim, Reason.SLOT_LOCKED, f"{message}: {lock_message}")
+                self._deps.claim_status.fail(claim, Reason.SLOT_LOCKED, f"{message}: {lock_message}")
                 return True
             message = f"{message}: {denial_message}" if denial_message else message
             if is_condition_true(claim, ClaimCondition.JOB_LOST):
                 message += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
             deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
             message += f": {deletion_message}" if deletion_message else ""
-            self._claim_status.fail(claim, Reason.DEADLINE_EXCEEDED, message)
+            self._deps.claim_status.fail(claim, Reason.DEADLINE_EXCEEDED, message)
             return True
         return False
 
@@ -261,13 +229,13 @@ class ClaimReconciler:
 
         A lock that was released early enough to leave time for a full startup is not to blame.
         """
-        blocking_lock = self._locks.conflict(snapshot.slot)
+        blocking_lock = self._deps.locks.conflict(snapshot.slot)
         if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
             return str(blocking_lock)
         locked, deadline = claim.condition(ClaimCondition.LOCKED), claim.spec.deadline_at
         if locked is None or locked.last_transition_time is None or deadline is None or locked.status == "True":
             return locked.message if locked is not None and locked.status == "True" else ""
-        startup_seconds = self._settings.boot_budget - self._settings.deadline_slack
+        startup_seconds = self._deps.settings.boot_budget - self._deps.settings.deadline_slack
         return "" if deadline - locked.last_transition_time >= timedelta(seconds=startup_seconds) else locked.message
 
     def _check_heartbeat(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -281,11 +249,11 @@ class ClaimReconciler:
         if snapshot.power is PowerState.ON and heartbeat_lost_at(claim) is None:
             return None
         claim = self._update_observed_off_condition(snapshot, claim)
-        next_poll = snapshot.now + timedelta(seconds=self._settings.monitor_poll)
+        next_poll = snapshot.now + timedelta(seconds=self._deps.settings.monitor_poll)
         lost_at = heartbeat_lost_at(claim)
         if lost_at is None:
             return None if snapshot.power is PowerState.ON else next_poll
-        grace_end = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, self._settings)
+        grace_end = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, self._deps.settings)
         if snapshot.now < grace_end:
             return min(grace_end, next_poll)
         if snapshot.heartbeat_lost is None:
@@ -294,7 +262,7 @@ class ClaimReconciler:
         if delay_end is not None:
             return min(delay_end, next_poll)
         message = f"the machine was silent for {format_duration(snapshot.now - lost_at)}: it is off, hung or cut off"
-        self._claim_status.fail(claim, Reason.MACHINE_GONE, message)
+        self._deps.claim_status.fail(claim, Reason.MACHINE_GONE, message)
         return None
 
     def _update_observed_off_condition(self, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
@@ -302,11 +270,11 @@ class ClaimReconciler:
         is_lost, lost_at = snapshot.heartbeat_lost, heartbeat_lost_at(claim)
         condition_type = ClaimCondition.MACHINE_OBSERVED_OFF
         if is_lost is True and lost_at is None:
-            return self._claim_status.set_conditions(
+            return self._deps.claim_status.set_conditions(
                 claim, new_condition(condition_type, True, "MachineSilent", wording.describe_power(snapshot))
             )
         if is_lost is False and lost_at is not None:
-            return self._claim_status.set_conditions(
+            return self._deps.claim_status.set_conditions(
                 claim, new_condition(condition_type, False, "KubeletSpeaks", wording.describe_power(snapshot))
             )
         return claim
@@ -318,7 +286,7 @@ class ClaimReconciler:
         if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
             return claim
         message = wording.stable_message(wording.describe_power(snapshot), existing.message if existing else "")
-        return self._claim_status.set_conditions(
+        return self._deps.claim_status.set_conditions(
             claim,
             new_condition(
                 ClaimCondition.KUBELET_ALIVE,
@@ -330,16 +298,20 @@ class ClaimReconciler:
 
     def _mass_failure_delay(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
         """Return the time until which a suspected mass failure delays failing this claim, or None."""
-        slots = self._slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-        pool = pool_claims(slots, self._claims)
+        slots = self._deps.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
+        pool = pool_claims(slots, self._deps.claims)
         waiting = sorted(entry.uid for entry in pool if entry.phase is ClaimPhase.READY and heartbeat_lost_at(entry))
         position = waiting.index(claim.uid) if claim.uid in waiting else 0
-        suspected = detect_mass_failure(pool, self._settings) or detect_partial_recovery(pool, self._settings)
+        suspected = detect_mass_failure(pool, self._deps.settings) or detect_partial_recovery(pool, self._deps.settings)
         if suspected is not None:
             # Start the claim's own grace period after the pool's delay. Both last one boot window, so running them
             # concurrently would add almost no delay.
-            suspected = replace(suspected, until=suspected.until + boot_window(claim, snapshot.slot, self._settings))
-        return delayed_until(suspected, position, snapshot.now, self._settings, previous_at=last_machine_gone_at(pool))
+            suspected = replace(
+                suspected, until=suspected.until + boot_window(claim, snapshot.slot, self._deps.settings)
+            )
+        return delayed_until(
+            suspected, position, snapshot.now, self._deps.settings, previous_at=last_machine_gone_at(pool)
+        )
 
     def _reconcile_deleting(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
         """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down."""
@@ -356,7 +328,7 @@ class ClaimReconciler:
             self._complete(claim, end_reason(claim), warning, power_unknown=True)
             return None
         self._update_kubelet_alive_condition(snapshot, claim)
-        return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+        return snapshot.now + timedelta(seconds=self._deps.settings.finalizer_poll)
 
     def _complete(self, claim: NodeClaim, reason: Reason, warning: str, *, power_unknown: bool = False) -> None:
         """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
@@ -368,7 +340,7 @@ class ClaimReconciler:
         ]
         if power_unknown:
             changes.append(new_condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownUnproven", warning))
-        self._claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
+        self._deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
 
     def _is_abandoned(self, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         abandoned_uids = (
@@ -390,10 +362,10 @@ class ClaimReconciler:
             return False
         if snapshot.never_booted_and_unreachable(claim):
             return True
-        out_of_attempts = claim.status.shutdown_attempts >= self._settings.max_attempts
+        out_of_attempts = claim.status.shutdown_attempts >= self._deps.settings.max_attempts
         last_shutdown_end = snapshot.shutdown_ended_at()
         has_settled = last_shutdown_end is None or snapshot.now >= last_shutdown_end + timedelta(
-            seconds=self._settings.off_settle
+            seconds=self._deps.settings.off_settle
         )
         return out_of_attempts and has_settled
 
@@ -412,13 +384,13 @@ class ClaimReconciler:
         if slot.status.last_claim == summary:
             return slot
         log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)
-        return self._client.patch_status(
+        return self._deps.client.patch_status(
             slot, {"lastClaim": summary.to_replacement_patch()}, resource_version=slot.metadata.resource_version
         )
 
     def _finalize(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
         """Remove a finished claim's finalizer once the claim is no longer responsible for the machine."""
-        requeue_at = snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+        requeue_at = snapshot.now + timedelta(seconds=self._deps.settings.finalizer_poll)
         if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
             return requeue_at
         if claim.phase is ClaimPhase.COMPLETED or self._is_abandoned(snapshot, claim):
@@ -442,9 +414,9 @@ class ClaimReconciler:
     def _hand_over(self, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim) -> datetime | None:
         """Pass the pending shutdown to the slot's active claim, once that claim is committed."""
         if not owning_claim.committed:
-            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+            return snapshot.now + timedelta(seconds=self._deps.settings.finalizer_poll)
         if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
-            self._claim_status.inherit_pending_shutdown(owning_claim)
+            self._deps.claim_status.inherit_pending_shutdown(owning_claim)
         return self._clean_up_and_remove_finalizer(snapshot, claim, delete_node=False)
 
     def _finalize_after_reclaim(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -453,13 +425,13 @@ class ClaimReconciler:
         If the slot is being deleted, the owner keeps the machine permanently and there is nothing to wait for.
         """
         if snapshot.is_reclaimed and not snapshot.slot.deleting:
-            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+            return snapshot.now + timedelta(seconds=self._deps.settings.finalizer_poll)
         if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
             self._report_power_unknown(snapshot, "the owner had the machine, and nobody saw it going off")
         return self._clean_up_and_remove_finalizer(snapshot, claim, delete_node=False)
 
     def _report_power_unknown(self, snapshot: SlotSnapshot, detail: str) -> None:
-        self._slot_conditions.set(
+        self._deps.slot_conditions.set(
             snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownUnproven", f"{detail}; look at it")
         )
 
@@ -480,7 +452,7 @@ class ClaimReconciler:
             and can_finalize_claim(snapshot.decision_input())
         ):
             off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
-            requeue_at = self._node_deleter.step(snapshot, off_at)
+            requeue_at = self._deps.node_deleter.step(snapshot, off_at)
             if requeue_at is not None:
                 return requeue_at
         record = PendingShutdown.read(snapshot.slot)
@@ -496,7 +468,7 @@ class ClaimReconciler:
                 if completed_at
                 else pending_shutdown.removed_annotation(snapshot.slot)
             )
-            patch_slot_metadata(self._client, snapshot.slot, {"annotations": annotation_patch})
+            patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": annotation_patch})
         finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
         metadata = {
             "uid": claim.uid,
@@ -504,7 +476,7 @@ class ClaimReconciler:
             "finalizers": finalizers or None,
         }
         try:
-            self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+            self._deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
         except NotFoundError:
             return None
         return None
@@ -512,30 +484,30 @@ class ClaimReconciler:
     def _delete_after_ttl(self, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
         """Delete a finished claim after its TTL, unless one of its Jobs is still running."""
         finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
-        ttl = max(self._ttl_seconds(claim), self._settings.collect_min)
+        ttl = max(self._ttl_seconds(claim), self._deps.settings.collect_min)
         delete_at = finished_at + timedelta(seconds=ttl)
         if snapshot.now < delete_at:
             return delete_at
         if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
-            return snapshot.now + timedelta(seconds=self._settings.finalizer_poll)
+            return snapshot.now + timedelta(seconds=self._deps.settings.finalizer_poll)
         self._delete(claim)
         return None
 
     def _ttl_seconds(self, claim: NodeClaim) -> float:
         """Return the claim's TTL. The `claim_ttl` setting replaces the CRD's default value."""
         ttl = claim.spec.ttl_seconds_after_finished
-        return self._settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
+        return self._deps.settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
 
     def _delete(self, claim: NodeClaim) -> None:
         try:
-            self._client.delete(NodeClaim, claim.name, claim.namespace, uid=claim.uid)
+            self._deps.client.delete(NodeClaim, claim.name, claim.namespace, uid=claim.uid)
         except (NotFoundError, ConflictError):
             return
 
     def _reconcile_without_slot(self, claim: NodeClaim, now: datetime) -> datetime | None:
         """Handle a claim whose slot is missing. A committed claim keeps its finalizer until it is abandoned."""
         if self._slot_exists_uncached(claim):
-            return now + timedelta(seconds=self._settings.drain_pass)
+            return now + timedelta(seconds=self._deps.settings.drain_pass)
         if claim.active:
             message = (
                 f'spec.slotRef.name: "{claim.slot_name}" is no slot in namespace "{claim.namespace}": '
@@ -544,15 +516,17 @@ class ClaimReconciler:
             slot_never_existed = claim.in_boot_window and all(
                 reference.kind != "Node" for reference in claim.metadata.owner_references
             )
-            self._claim_status.fail(claim, Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED, message)
+            self._deps.claim_status.fail(
+                claim, Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED, message
+            )
             return None
         if claim.committed:
             if claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid:
                 finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
                 metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
-                self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+                self._deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
                 return None
-            self._claim_status.set_conditions(
+            self._deps.claim_status.set_conditions(
                 claim,
                 new_condition(
                     ClaimCondition.NEEDS_HUMAN,
@@ -564,7 +538,7 @@ class ClaimReconciler:
             )
             return None
         finished_at = claim.status.finished_at or now
-        delete_at = finished_at + timedelta(seconds=max(self._ttl_seconds(claim), self._settings.collect_min))
+        delete_at = finished_at + timedelta(seconds=max(self._ttl_seconds(claim), self._deps.settings.collect_min))
         if now < delete_at:
             return delete_at
         if not claim.deleting:
@@ -573,7 +547,7 @@ class ClaimReconciler:
 
     def _slot_exists_uncached(self, claim: NodeClaim) -> bool:
         try:
-            self._client.get(Node, claim.slot_name, claim.namespace)
+            self._deps.client.get(Node, claim.slot_name, claim.namespace)
         except NotFoundError:
             return False
         return True
@@ -611,3 +585,24 @@ def _claims_to_summarize(snapshot: SlotSnapshot) -> list[NodeClaim]:
     if any(claim.active and claim.status.attempt for claim in snapshot.claims):
         return []
     return [claim for claim in snapshot.claims if needs_summary(claim, snapshot.slot.status.last_claim)]
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the claim controller."""
+
+    def denial_key(request: Request) -> SlotKey:
+        claim = deps.claims.get(request.name, request.namespace)
+        return GLOBAL_KEY if claim is None else SlotKey(claim.namespace, claim.slot_name)
+
+    mappers, namespace = deps.mappers, deps.options.namespace
+    (
+        ControllerBuilder(manager, "claim")
+        .for_(NodeClaim, namespace=namespace)
+        .watches(Node, mappers.claims_of_slot, namespace=namespace, quick=True)
+        .watches(CoreNode, mappers.claims_of_node, quick=True)
+        .watches(Job, mappers.claims_of_job, namespace=namespace, quick=True)
+        .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, quick=True)
+        .watches(Group, mappers.claims_of_group, predicate=annotations_changed, namespace=namespace)
+        .with_options(workers=deps.options.workers)
+        .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
+    )

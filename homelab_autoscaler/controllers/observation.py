@@ -8,50 +8,44 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.duplicate_provider_ids import (
+    INDEX_PROVIDER_ID,
+    DuplicateProviderIds,
+    index_by_provider_id,
+)
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.phase.energy import power_unknown_since
-from homelab_autoscaler.runtime import Result
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
-    from homelab_autoscaler.controllers.duplicate_provider_ids import DuplicateProviderIds
-    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.lifecycle.status import SlotStatusWriter
     from homelab_autoscaler.runtime import Request
 
 
 class ObservationReconciler:
     """Updates a slot's status from its Kubernetes node."""
 
-    def __init__(
-        self,
-        snapshots: CachedSnapshotReader,
-        slot_status: SlotStatusWriter,
-        heartbeats: HeartbeatTracker,
-        duplicate_ids: DuplicateProviderIds,
-        retry_delay: float,
-    ) -> None:
-        self._snapshots = snapshots
+    def __init__(self, deps: ControllerDependencies, duplicate_ids: DuplicateProviderIds) -> None:
+        self._deps = deps
         self._duplicate_ids = duplicate_ids
-        self._slot_status = slot_status
-        self._heartbeats = heartbeats
-        self._retry_delay = retry_delay
 
     def reconcile(self, request: Request) -> Result:
         """Record the node's current state, and requeue if the write conflicts."""
-        snapshot = self._snapshots.read(request.namespace, request.name)
+        snapshot = self._deps.snapshots.read(request.namespace, request.name)
         if snapshot is None:
             return Result()
         if snapshot.power is PowerState.ON or snapshot.node is None:
-            self._heartbeats.forget(snapshot.node_name)
-        if self._slot_status.write_observed(snapshot, self._conditions(snapshot)):
+            self._deps.heartbeats.forget(snapshot.node_name)
+        if self._deps.slot_status.write_observed(snapshot, self._conditions(snapshot)):
             return Result()
         # The conflicting write usually triggers another reconcile. Requeue anyway, because this controller has no
         # periodic resync.
-        return Result(requeue_after=self._retry_delay)
+        return Result(requeue_after=self._deps.settings.drain_pass)
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
         changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]
@@ -59,3 +53,16 @@ class ObservationReconciler:
             changes.append(new_condition(SlotCondition.POWER_UNKNOWN, False, "ObservedOn", "the machine was seen on"))
         duplicate_condition = self._duplicate_ids.condition(snapshot.slot, snapshot.node)
         return changes if duplicate_condition is None else [*changes, duplicate_condition]
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the observation controller."""
+    manager.cache.informer(CoreNode, indexers={INDEX_PROVIDER_ID: index_by_provider_id})
+    duplicate_ids = DuplicateProviderIds(deps.nodes, deps.slots)
+    reconciler = ObservationReconciler(deps, duplicate_ids)
+    (
+        ControllerBuilder(manager, "observation")
+        .for_(Node, namespace=deps.options.namespace)
+        .watches(CoreNode, duplicate_ids.including_duplicates(deps.mappers.slots_of_node), quick=True)
+        .complete(deps.with_denial_reporting(reconciler, "observation", slot_denial_key))
+    )

@@ -10,47 +10,44 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
-from homelab_autoscaler.runtime import Result
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
+from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Call
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.runtime import Client, Clock, Request
-    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.runtime import Request
 
 
 class PowerCycleTestReconciler:
     """Reconciles slots that have the `rehearsal` annotation."""
 
-    def __init__(self, client: Client, clock: Clock, settings: Settings, snapshots: CachedSnapshotReader) -> None:
-        self._client = client
-        self._clock = clock
-        self._settings = settings
-        self._snapshots = snapshots
-        self._factory = ClaimFactory(client, clock, settings)
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
         """Restore the previous claim when the test is over, then remove the annotation.
 
         In this order, a crash between the two writes cannot lose the claim.
         """
-        snapshot = self._snapshots.read(request.namespace, request.name)
+        snapshot = self._deps.snapshots.read(request.namespace, request.name)
         if snapshot is None or names.ANNOTATION_REHEARSAL not in snapshot.slot.metadata.annotations:
             return Result()
-        read_at = self._clock.monotonic()
-        slot = self._client.get(Node, request.name, request.namespace)
+        read_at = self._deps.clock.monotonic()
+        slot = self._deps.client.get(Node, request.name, request.namespace)
         test = PowerCycleTestAnnotation.read(slot)
         if test is not None and not snapshot.is_reclaimed and not slot.deleting:
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())
             if test.previous_call is not None and not self._restore_claim(snapshot, slot, test.previous_call, read_at):
-                return Result(requeue_after=self._settings.finalizer_poll)
-        patch_slot_metadata(self._client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
+                return Result(requeue_after=self._deps.settings.finalizer_poll)
+        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
         return Result()
 
     def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, call: Call, read_at: float) -> bool:
@@ -59,13 +56,25 @@ class PowerCycleTestReconciler:
         A released claim may still be terminating. Claims are read uncached, because the cache may not show the release
         yet.
         """
-        active = [claim for claim in list_claims_for_slots(self._client, slot.namespace, {slot.name}) if claim.active]
+        active = [
+            claim for claim in list_claims_for_slots(self._deps.client, slot.namespace, {slot.name}) if claim.active
+        ]
         if active:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
         request = ClaimRequest(call, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
         try:
-            self._factory.create(slot, request, read_at=read_at)
+            self._deps.claim_factory.create(slot, request, read_at=read_at)
         except SlotUnavailableError:
             return False
         return True
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the power cycle test controller."""
+    is_under_test = objects(lambda slot: names.ANNOTATION_REHEARSAL in slot.metadata.annotations)
+    (
+        ControllerBuilder(manager, "rehearsal")
+        .for_(Node, predicate=is_under_test, namespace=deps.options.namespace)
+        .complete(deps.with_denial_reporting(PowerCycleTestReconciler(deps), "rehearsal", slot_denial_key))
+    )

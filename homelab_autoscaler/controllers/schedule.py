@@ -9,8 +9,10 @@ The API is compatible with https://github.com/finos/5-spot. See docs/design/sche
 from __future__ import annotations
 
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import (
     ANNOTATION_ABANDON,
     FINALIZER,
@@ -19,20 +21,30 @@ from homelab_api.fivespot.v1alpha1 import (
     Mode,
     ScheduledMachine,
 )
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.controllers.api_denials import schedule_denial_key
+from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
-from homelab_autoscaler.runtime import ApiError, MergePatch, Result
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result, ServerClock
 from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
+from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
+from homelab_autoscaler.schedule.backend.slot import SlotBackend
+from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
+from homelab_autoscaler.schedule.grace import drain_timeout
+from homelab_autoscaler.schedule.slot_schedule import schedules_for_slot
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.schedule.window import format_window_time
+from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
-    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-    from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
@@ -51,29 +63,16 @@ class ScheduledMachineReconciler:
     """
 
     def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        recorder: EventRecorder,
-        machines: Lister[ScheduledMachine],
-        evaluator: ScheduleStateCache,
-        slot_backend: ScheduleBackend,
-        cluster_api_backend: ScheduleBackend,
-        upstream_controller: FiveSpotDetector,
+        self, deps: ControllerDependencies, slot_backend: ScheduleBackend, cluster_api_backend: ScheduleBackend
     ) -> None:
-        self._client = client
-        self._clock = clock
-        self._events = recorder
-        self._machines = machines
-        self._evaluator = evaluator
+        self._deps = deps
         self._slot_backend = slot_backend
         self._cluster_api_backend = cluster_api_backend
-        self._upstream_controller = upstream_controller
+        self._upstream_controller = FiveSpotDetector(deps.client)
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""
-        machine = self._machines.get(request.name, request.namespace)
+        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
         if machine is None:
             return Result()
         try:
@@ -82,15 +81,17 @@ class ScheduledMachineReconciler:
             if is_persistent_error(error):
                 # Publish an event, because the denied request may be the status write itself.
                 message = f"the API server refuses: {error.message}"
-                self._events.event(machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_DAY_SECONDS)
+                self._deps.recorder.event(
+                    machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_DAY_SECONDS
+                )
             raise
 
     def _reconcile_machine(self, machine: ScheduledMachine) -> Result:
-        now = self._clock.now()
+        now = self._deps.clock.now()
         conflict_message = self._upstream_controller.active_controller(now)
         if conflict_message is not None and machine.spec.slot_ref is None:
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
-            self._events.event(
+            self._deps.recorder.event(
                 machine, "Warning", MachineReason.ANOTHER_CONTROLLER, conflict_message, dedupe=(), window=_DAY_SECONDS
             )
             return Result(requeue_after=self._upstream_controller.recheck_interval.total_seconds())
@@ -99,7 +100,9 @@ class ScheduledMachineReconciler:
                 self._patch_finalizers(machine, [*machine.metadata.finalizers, FINALIZER])
             return Result()
         backend = self._slot_backend if machine.spec.slot_ref is not None else self._cluster_api_backend
-        inputs = build_schedule_snapshot(machine, self._evaluator.get(machine, now), backend.observe(machine, now), now)
+        inputs = build_schedule_snapshot(
+            machine, self._deps.schedule_states.get(machine, now), backend.observe(machine, now), now
+        )
         if conflict_message is None:
             outcome = self._run_step(backend, inputs)
         else:
@@ -110,8 +113,7 @@ class ScheduledMachineReconciler:
         if inputs.rule.action is ScheduleAction.REMOVE and (outcome.done or _is_abandoned(machine)):
             self._patch_finalizers(machine, [entry for entry in machine.metadata.finalizers if entry != FINALIZER])
             return Result()
-        if not outcome.defer_status:
-            self._update_status(inputs, outcome)
+        self._update_status(inputs, outcome)
         return _requeue_result(inputs, outcome)
 
     def _run_step(self, backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:
@@ -132,14 +134,14 @@ class ScheduledMachineReconciler:
             "resourceVersion": machine.metadata.resource_version,
             "finalizers": finalizers or None,
         }
-        self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+        self._deps.client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
 
     def _update_status(self, inputs: ScheduleSnapshot, outcome: BackendResult) -> None:
         machine, update = inputs.machine, build_schedule_status(inputs, outcome)
-        self._client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
+        self._deps.client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
         if machine.status.phase is not update.phase:
             message = f"{machine.status.phase or 'new'} -> {update.phase}: {update.message}"
-            self._events.event(
+            self._deps.recorder.event(
                 machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
         next_change, calendar = inputs.schedule.change, inputs.schedule.calendar
@@ -151,7 +153,7 @@ class ScheduledMachineReconciler:
         ):
             message = f"its window closes {format_window_time(next_change.at, calendar.zone)}"
             dedupe_key = (str(next_change.at),)
-            self._events.event(
+            self._deps.recorder.event(
                 machine,
                 "Normal",
                 MachineReason.WINDOW_CLOSES,
@@ -202,3 +204,68 @@ def _requeue_result(inputs: ScheduleSnapshot, outcome: BackendResult) -> Result:
     if outcome.requeue_at is not None:
         due.append(outcome.requeue_at)
     return Result(requeue_after=max(0.0, (min(due) - now).total_seconds()) if due else None)
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the schedule controller."""
+
+    def validate_slot(snapshot: SlotSnapshot) -> Condition | None:
+        node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+        return find_config_error(snapshot, node_slots, deps.options.policy)
+
+    slot_backend = SlotBackend(deps, deps.manual_power_on, validate_slot)
+    reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
+    mappers, namespace = deps.mappers, deps.options.namespace
+    controller = (
+        ControllerBuilder(manager, "schedule")
+        .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
+        .watches(
+            ScheduledMachine, mappers.schedules_of_same_slot, namespace=deps.options.schedule_namespace, quick=True
+        )
+        .watches(Node, mappers.schedules_of_slot, namespace=namespace, quick=True)
+        .watches(NodeClaim, mappers.schedules_of_claim, namespace=namespace, quick=True)
+        .watches(CoreNode, mappers.schedules_of_node, quick=True)
+        .watches(Job, mappers.schedules_of_job, namespace=namespace, quick=True)
+        .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, quick=True)
+        .with_options(workers=deps.options.workers)
+        .complete(deps.with_denial_reporting(reconciler, "schedule", schedule_denial_key))
+    )
+
+    def on_clock_step(_: float) -> None:
+        # Requeue delays can be days long and were computed with the old time.
+        for machine in deps.scheduled_machines.list():
+            controller.enqueue(Request(machine.namespace, machine.name))
+
+    if isinstance(manager.clock, ServerClock):
+        manager.clock.on_step(on_clock_step)
+
+
+def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
+    """Build the backend for ScheduledMachines that are managed through Cluster API instead of a slot."""
+    if not deps.options.cluster_api or deps.options.dry_run:
+        return NotInstalledBackend()
+    return CapiBackend(
+        client=deps.client,
+        clock=deps.clock,
+        node_patcher=deps.node_patcher,
+        drainer=deps.evictor,
+        get_node=deps.nodes.get,
+        drain_timeout=drain_timeout,
+        disabler=deps.schedule_disabler,
+        agent_config=deps.agent_config,
+        protection=deps.protection,
+        managed_by_slot=partial(_is_reclaimed_through_slot, deps),
+        force_after=timedelta(seconds=deps.settings.eject_force_after),
+    )
+
+
+def _is_reclaimed_through_slot(deps: ControllerDependencies, node: CoreNode) -> bool:
+    """Return whether a slot, rather than the Cluster API backend, handles reclaims of this node."""
+    node_slots = deps.slots_for_node(node.name)
+    if any(deps.reclaims.get(slot.name, slot.namespace) for slot in node_slots):
+        return True
+    return any(
+        is_reclaimable(slot, schedules_for_slot(deps.scheduled_machines, slot))
+        for slot in node_slots
+        if find_older_slot(slot, node_slots) is None
+    )

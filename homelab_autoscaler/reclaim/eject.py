@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -19,23 +20,18 @@ from homelab_api.conditions import new_condition
 from homelab_api.control_plane import has_control_plane_role
 from homelab_api.v2alpha1 import Reason, ReclaimCondition, ReclaimSource
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
+from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
-    from datetime import timedelta
 
     from homelab_api.core import CoreNode, Pod
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeReclaim
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
-    from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-    from homelab_autoscaler.runtime import Clock
 
 EJECT_TIMEOUT: Final = 30.0
 """Seconds to wait for Jobs, pods and volume attachments to disappear."""
@@ -60,33 +56,21 @@ class Ejector:
 
     Args:
         protection: Identifies the manager's own pod, which is deleted last.
-        force_after: How long a deleted pod may remain before it is force-deleted.
     """
 
     def __init__(
         self,
-        *,
-        clock: Clock,
-        jobs: JobClient,
-        node_patcher: NodeWriter,
-        drainer: PodEvictor,
-        claims: ClaimStatusWriter,
+        deps: Dependencies,
         disabler: ScheduleDisabler,
         agent_config: AgentConfigWriter,
         protection: ReclaimProtection,
-        volumes: VolumeReader,
-        force_after: timedelta,
     ) -> None:
-        self._clock = clock
-        self._jobs = jobs
-        self._node_patcher = node_patcher
-        self._drainer = drainer
-        self._claims = claims
+        self._deps = deps
         self._disabler = disabler
         self._agent_config = agent_config
         self._protection = protection
-        self._volumes = volumes
-        self._force_after = force_after
+        self._volumes = VolumeReader(deps.client)
+        self._force_after = timedelta(seconds=deps.settings.eject_force_after)
         self._lock = threading.Lock()
         self._started_at: dict[str, float] = {}
 
@@ -107,12 +91,14 @@ class Ejector:
         remaining = self._cordon_and_delete_pods(snapshot)
         for claim in snapshot.claims:
             if claim.active:
-                self._claims.fail(claim, Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reason}")
+                self._deps.claim_status.fail(
+                    claim, Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reason}"
+                )
         if reclaim.spec.source is not ReclaimSource.POWER_BUTTON and not reclaim.deleting:
             # If the NodeReclaim is being deleted, the user has returned the machine and its schedule must stay enabled.
             for machine in snapshot.schedules:
                 self._disabler.disable(machine, request_id, reason)
-        running = self._jobs.stop_orphaned_pods(snapshot.slot)
+        running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
         timed_out = self._has_timed_out(reclaim.uid)
         if snapshot.node is not None and (timed_out or not remaining):
             # A rescheduled pod cannot start while its volume is still attached here. Check this last, because it lists
@@ -136,7 +122,7 @@ class Ejector:
     def delete_power_jobs(self, snapshot: SlotSnapshot) -> None:
         """Delete unfinished startup and shutdown Jobs, including any that a concurrent reconcile has just created."""
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
-            self._jobs.delete(job)
+            self._deps.jobs.delete(job)
 
     def keep_empty(self, snapshot: SlotSnapshot, *, recorded: bool) -> None:
         """Keep a reclaimed node cordoned and empty, even if it was recreated or manually uncordoned.
@@ -147,8 +133,8 @@ class Ejector:
         """
         if snapshot.node is None:
             return
-        node, _ = self._node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
-        self._drainer.eject(node, lambda pod: not recorded and self._protection.is_own_pod(pod), self._force_after)
+        node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
+        self._deps.evictor.eject(node, lambda pod: not recorded and self._protection.is_own_pod(pod), self._force_after)
 
     def forget(self, reclaim: NodeReclaim) -> None:
         """Drop the timer of a finished ejection."""
@@ -159,12 +145,12 @@ class Ejector:
         if snapshot.node is None:
             return []
         self._agent_config.sync(snapshot.node, ())
-        node, _ = self._node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
-        return self._drainer.eject(node, self._protection.is_own_pod, self._force_after)
+        node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
+        return self._deps.evictor.eject(node, self._protection.is_own_pod, self._force_after)
 
     def _has_timed_out(self, uid: str) -> bool:
         """Return whether the wait has timed out. The timer is in memory, so a new leader waits the full time again."""
-        now = self._clock.monotonic()
+        now = self._deps.clock.monotonic()
         with self._lock:
             return now - self._started_at.setdefault(uid, now) >= EJECT_TIMEOUT
 

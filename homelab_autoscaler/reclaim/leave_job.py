@@ -26,17 +26,13 @@ from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import job_type
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
     from datetime import datetime
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client, EventRecorder
 
 _MAX_ATTEMPTS: Final = 3
 _RETRY_DELAY: Final = timedelta(minutes=1)
@@ -60,24 +56,9 @@ class LeaveJobResult:
 class LeaveJobRunner:
     """Creates, unsuspends and retries the leave Job of a reclaimed slot."""
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        jobs: JobClient,
-        pods: JobPodInspector,
-        recorder: EventRecorder,
-        locks: SlotLocks,
-        options: JobOptions,
-        pool_nodes: Callable[[], Sequence[str]],
-    ) -> None:
-        self._client = client
-        self._jobs = jobs
-        self._pods = pods
-        self._events = recorder
-        self._locks = locks
+    def __init__(self, deps: Dependencies, options: JobOptions) -> None:
+        self._deps = deps
         self._options = options
-        self._pool_nodes = pool_nodes
 
     def reconcile(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> LeaveJobResult:
         """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
@@ -103,16 +84,18 @@ class LeaveJobRunner:
         self._record_attempt(reclaim, recorded)
         name = job_name(snapshot.slot.name, f"reclaim-{reclaim.uid[:8]}-{recorded}", snapshot.slot.uid)
         command = PowerCommand(pod)
-        body = build_job(name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, command, self._options, self._pool_nodes())
-        return self._unsuspend(snapshot, reclaim, self._jobs.ensure(body, snapshot.slot.uid), recorded)
+        body = build_job(
+            name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, command, self._options, self._deps.pool_node_names()
+        )
+        return self._unsuspend(snapshot, reclaim, self._deps.jobs.ensure(body, snapshot.slot.uid), recorded)
 
     def _monitor(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
         if job.suspended and names.ANNOTATION_RELEASED not in template_annotations(job):
             return self._unsuspend(snapshot, reclaim, job, attempt)
         # The Job was suspended again externally. It would never finish and would block all other Jobs of the slot.
         if job.suspended:
-            self._jobs.delete(job)
-        problem, requeue_at = self._pods.check_start_problem(job, snapshot.now)
+            self._deps.jobs.delete(job)
+        problem, requeue_at = self._deps.pods.check_start_problem(job, snapshot.now)
         if not problem:
             return LeaveJobResult(
                 (new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs"),), requeue_at
@@ -120,7 +103,7 @@ class LeaveJobRunner:
         text = waits.job_cannot_start(job.name, problem).message
         cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
         if all(existing.message != cannot_start.message for existing in reclaim.status.conditions):
-            self._events.event(snapshot.slot, "Warning", events.JOB_CANNOT_START, text)
+            self._deps.recorder.event(snapshot.slot, "Warning", events.JOB_CANNOT_START, text)
         return LeaveJobResult((cannot_start,), requeue_at)
 
     def _give_up(self, reclaim: NodeReclaim, name: str, job: Job | None, attempts: int) -> LeaveJobResult:
@@ -138,8 +121,8 @@ class LeaveJobRunner:
     def _failure_details(self, job: Job | None) -> str:
         if job is None:
             return ""
-        self._pods.observe(job)
-        problem = self._pods.last_problem(job)
+        self._deps.pods.observe(job)
+        problem = self._deps.pods.last_problem(job)
         return f" ({problem})" if problem else ""
 
     def _unsuspend(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
@@ -150,21 +133,21 @@ class LeaveJobRunner:
         """
         leaving = new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs")
         if not self._is_current_attempt(reclaim, attempt):
-            self._jobs.cancel(job)
-        elif self._jobs.stop_orphaned_pods(snapshot.slot):
+            self._deps.jobs.cancel(job)
+        elif self._deps.jobs.stop_orphaned_pods(snapshot.slot):
             return LeaveJobResult(
                 (leaving,), snapshot.now + _REQUEUE_DELAY
             )  # The pod of an earlier attempt is still running.
         elif all(job_type(other) == names.JOB_TYPE_RECLAIM for other in snapshot.unfinished_jobs()):
-            self._jobs.unsuspend(job, self._locks.unsuspend_token(snapshot.slot.uid))
+            self._deps.jobs.unsuspend(job, self._deps.locks.unsuspend_token(snapshot.slot.uid))
             if not self._is_current_attempt(reclaim, attempt):
-                self._jobs.delete(job)
+                self._deps.jobs.delete(job)
         return LeaveJobResult((leaving,))
 
     def _is_current_attempt(self, reclaim: NodeReclaim, attempt: str) -> bool:
         """Return whether the NodeReclaim is still in effect and this is its latest attempt. Bypasses the cache."""
         try:
-            current = self._client.get(NodeReclaim, reclaim.name, reclaim.namespace)
+            current = self._deps.client.get(NodeReclaim, reclaim.name, reclaim.namespace)
         except NotFoundError:
             return False
         same = current.uid == reclaim.uid and not current.deleting
@@ -177,4 +160,4 @@ class LeaveJobRunner:
             "resourceVersion": reclaim.metadata.resource_version,
             "annotations": {names.ANNOTATION_LEAVE_TRIES: attempt},
         }
-        self._client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+        self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))

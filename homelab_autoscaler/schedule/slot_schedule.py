@@ -11,12 +11,15 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1alpha1 import Mode
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT
 from homelab_autoscaler.schedule.window import format_window_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.runtime import Clock, Lister
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
 _NEVER_STORED: Final = datetime.min.replace(tzinfo=UTC)
@@ -100,6 +103,37 @@ class SlotSchedules:
             return None
         schedule = self._states.get(machine, now)
         return schedule.change.at if schedule.change is not None and schedule.in_effect else None
+
+
+def schedules_for_slot(machines: Lister[ScheduledMachine], slot: Node) -> list[ScheduledMachine]:
+    """Return the cached ScheduledMachines that refer to the slot."""
+    return machines.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
+
+
+class CachedScheduleLookup:
+    """Implements `ScheduleLookup` with the cached ScheduledMachines and the current time."""
+
+    def __init__(self, machines: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
+        self._machines = machines
+        self._states = states
+        self._schedules = SlotSchedules(states)
+        self._clock = clock
+
+    def requires_machine(self, slot: Node) -> bool:
+        """Return whether a schedule currently requests the slot's machine."""
+        return self._schedules.requires_machine(schedules_for_slot(self._machines, slot), self._clock.now())
+
+    def is_claim_due(self, slot: Node) -> bool:
+        """Return whether a schedule is about to create a claim for the slot."""
+        return self._schedules.is_claim_due(schedules_for_slot(self._machines, slot), self._clock.now())
+
+    def is_closed(self, slot: Node) -> bool:
+        """Return whether the slot follows an enabled, valid schedule whose window is closed."""
+        machine = effective_schedule(schedules_for_slot(self._machines, slot))
+        if machine is None:
+            return False
+        schedule = self._states.get(machine, self._clock.now())
+        return schedule.enabled and schedule.calendar is not None and not schedule.in_window
 
 
 def _next_opening(schedule: ScheduleState) -> datetime | None:

@@ -18,7 +18,8 @@ from homelab_autoscaler.cli.manager.web import add_web_ui
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, manager_user, service_account_name
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
-from homelab_autoscaler.controllers.setup import ControllerOptions, setup_controllers
+from homelab_autoscaler.controllers.dependencies import ControllerOptions
+from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.monitoring.setup import add_machine_metrics
 from homelab_autoscaler.notifications.certificate_expiry import CertificateExpiryMonitor

@@ -4,25 +4,24 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
+from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
-from homelab_autoscaler.runtime import Result
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
+from homelab_autoscaler.runtime.controller.predicate import annotations_changed, any_of, labels_changed
 from homelab_autoscaler.schedule.validation import validate_patterns
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
-    from homelab_api.core import CoreNode
-    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
-    from homelab_autoscaler.reclaim.eject import ReclaimProtection
-    from homelab_autoscaler.runtime import EventRecorder, Lister, Request
+    from homelab_autoscaler.runtime import Request
 
 _NOT_INSTALLED_RETRY_INTERVAL = 3600.0
 
@@ -34,45 +33,29 @@ class AgentReconciler:
         cluster_api_schedules: Returns the ScheduledMachines that use Cluster API for a node name.
     """
 
-    def __init__(
-        self,
-        *,
-        recorder: EventRecorder,
-        nodes: Lister[CoreNode],
-        slots: Lister[Node],
-        snapshots: CachedSnapshotReader,
-        cluster_api_schedules: Callable[[str], Sequence[ScheduledMachine]],
-        agent_config: AgentConfigWriter,
-        protection: ReclaimProtection,
-    ) -> None:
-        self._events = recorder
-        self._nodes = nodes
-        self._slots = slots
-        self._snapshots = snapshots
-        self._cluster_api_schedules = cluster_api_schedules
-        self._agent_config = agent_config
-        self._protection = protection
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
         """Update the agent configuration of one node."""
-        node = self._nodes.get(request.name)
+        node = self._deps.nodes.get(request.name)
         if node is None:
             return Result()
-        node_slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
-        snapshot = self._snapshots.read(slot.namespace, slot.name) if slot is not None else None
+        snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
             self._warn_invalid_patterns(slot)
-        source, configured = _desired_patterns(node, snapshot, self._cluster_api_schedules(node.name))
+        source, configured = _desired_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
         # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
         valid = [pattern for pattern in configured if not any(validate_patterns([pattern]))]
-        desired = () if self._protection.protection_reason(node, slot) else valid
-        if self._agent_config.sync(node, desired) or source is None:
-            return Result(requeue_after=self._protection.recheck_after(node.name) if configured else None)
+        desired = () if self._deps.protection.protection_reason(node, slot) else valid
+        if self._deps.agent_config.sync(node, desired) or source is None:
+            return Result(requeue_after=self._deps.protection.recheck_after(node.name) if configured else None)
         message = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
-        self._events.event(
+        self._deps.recorder.event(
             source, "Warning", events.AGENT_NOT_INSTALLED, message, dedupe=(), window=_NOT_INSTALLED_RETRY_INTERVAL
         )
         return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)
@@ -81,7 +64,7 @@ class AgentReconciler:
         """Publish an event for each invalid pattern of a slot. A ScheduledMachine uses a condition instead."""
         for error in validate_patterns(slot.spec.kill_if_commands):
             message = f"{error}; it is not looked for"
-            self._events.event(slot, "Warning", MachineReason.INVALID_SPEC, message, dedupe=(message,))
+            self._deps.recorder.event(slot, "Warning", MachineReason.INVALID_SPEC, message, dedupe=(message,))
 
 
 def _desired_patterns(
@@ -114,4 +97,17 @@ def _should_run_agent(snapshot: SlotSnapshot) -> bool:
         snapshot.has_machine_owner
         and not snapshot.slot.deleting
         and (not snapshot.is_reclaimed or snapshot.is_returning)
+    )
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the controller that configures the reclaim agents."""
+    mappers, namespace = deps.mappers, deps.options.namespace
+    (
+        ControllerBuilder(manager, "agent")
+        .for_(CoreNode, predicate=any_of(labels_changed, annotations_changed))
+        .watches(Node, mappers.nodes_of_slot, namespace=namespace, quick=True)
+        .watches(ScheduledMachine, mappers.nodes_of_schedule, namespace=deps.options.schedule_namespace, quick=True)
+        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, quick=True)
+        .complete(deps.with_denial_reporting(AgentReconciler(deps), "agent", deps.denial_key_for_node))
     )

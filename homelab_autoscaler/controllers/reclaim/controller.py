@@ -11,29 +11,31 @@ from __future__ import annotations
 
 import contextlib
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
 from homelab_api.conditions import merge_conditions
+from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import NodeReclaim, ReclaimPhase, ReclaimSource
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.reclaim.eject import Ejector
+from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import ConflictError, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
-    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
-    from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
-    from homelab_autoscaler.reclaim.restore import Restorer
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+    from homelab_autoscaler.runtime import Request
+
+T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
 _CLAIM_WAIT: Final = timedelta(seconds=5)
@@ -44,45 +46,25 @@ _REMINDER_INTERVAL: Final = timedelta(days=1)
 class ReclaimReconciler:
     """Reconciles NodeReclaims."""
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        recorder: EventRecorder,
-        reclaims: Lister[NodeReclaim],
-        nodes: Lister[CoreNode],
-        snapshots: CachedSnapshotReader,
-        ejection: Ejector,
-        leave_jobs: LeaveJobRunner,
-        restorer: Restorer,
-        protection: ReclaimProtection,
-    ) -> None:
-        self._client = client
-        self._clock = clock
-        self._events = recorder
-        self._reclaims = reclaims
-        self._nodes = nodes
-        self._snapshots = snapshots
-        self._ejection = ejection
-        self._leave_jobs = leave_jobs
-        self._restorer = restorer
-        self._protection = protection
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+        self._ejection = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.protection)
+        self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one NodeReclaim."""
-        reclaim = self._reclaims.get(request.name, request.namespace)
+        reclaim = self._deps.reclaims.get(request.name, request.namespace)
         if reclaim is None:
             return Result()
-        snapshot = self._snapshots.read(request.namespace, request.name)
+        snapshot = self._deps.snapshots.read(request.namespace, request.name)
         has_finalizer = names.FINALIZER_RECLAIM in reclaim.metadata.finalizers
         # The slot is gone. An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up
         # again.
         if snapshot is None:
             if reclaim.deleting and has_finalizer:
-                node = self._nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CLOSED_NODE, ""))
+                node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CLOSED_NODE, ""))
                 if node is not None:
-                    self._restorer.clean_up_node(node)
+                    self._deps.restorer.clean_up_node(node)
                 self._remove_finalizer(reclaim)
             return Result()
         if not has_finalizer:
@@ -94,7 +76,7 @@ class ReclaimReconciler:
             )
         if snapshot.node is not None and (
             protection_reason := snapshot.namespace_conflict
-            or self._protection.protection_reason(snapshot.node, snapshot.slot)
+            or self._deps.protection.protection_reason(snapshot.node, snapshot.slot)
         ):
             return self._handle_protected_node(snapshot, reclaim, protection_reason)
         if not snapshot.is_reclaim_complete(reclaim):
@@ -127,18 +109,18 @@ class ReclaimReconciler:
         self._ejection.keep_empty(snapshot, recorded=False)
         recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
-        patch_slot_metadata(self._client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
+        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
         reclaim_request = read_reclaim_request(snapshot.node)
         if (
             snapshot.node is not None
             and reclaim_request is not None
             and reclaim_request.identity == f"{node_uid}/{requested_at}"
         ):
-            clear_request(self._client, snapshot.node)
+            clear_request(self._deps.client, snapshot.node)
         self._ejection.forget(reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         message = f"the machine is its owner's: {reclaim.spec.reason or 'no reason given'}"
-        self._events.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
+        self._deps.recorder.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
         return Result(requeue_after=_POLL_INTERVAL)
 
     def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
@@ -148,7 +130,7 @@ class ReclaimReconciler:
         """
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.decision_input().off_confirmed:
             with contextlib.suppress(NotFoundError, ConflictError):
-                self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+                self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
             return Result()
         self._clear_handled_request(snapshot)
         self._ejection.delete_power_jobs(snapshot)
@@ -158,7 +140,7 @@ class ReclaimReconciler:
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
         if snapshot.now >= reclaimed_at + _REMINDER_INTERVAL:
             message = f"the machine is its owner's since {format_time(reclaimed_at)}; {return_hint(snapshot.slot.name)}"
-            self._events.event(
+            self._deps.recorder.event(
                 snapshot.slot,
                 "Normal",
                 events.STILL_HELD,
@@ -174,14 +156,14 @@ class ReclaimReconciler:
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Return the machine to its pool, as soon as it has a claim or after a short wait without one."""
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
-        self._restorer.restore(snapshot, deleted_at)
+        self._deps.restorer.restore(snapshot, deleted_at)
         self._clear_handled_request(snapshot)
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, ())
         remaining = (deleted_at + _CLAIM_WAIT - snapshot.now).total_seconds()
         if remaining > 0 and not any(claim.wants_machine for claim in snapshot.claims):
             return Result(requeue_after=remaining)
         self._remove_finalizer(reclaim)
-        self._events.event(snapshot.slot, "Normal", events.MACHINE_RETURNED, "its owner gave the machine back")
+        self._deps.recorder.event(snapshot.slot, "Normal", events.MACHINE_RETURNED, "its owner gave the machine back")
         return Result()
 
     def _handle_protected_node(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, protection_reason: str) -> Result:
@@ -190,9 +172,9 @@ class ReclaimReconciler:
             self._remove_finalizer(reclaim)
             return Result()
         message = f"{protection_reason}: nothing is ejected from it; no power command is sent"
-        self._events.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=())
+        self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=())
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, ())
-        return Result(requeue_after=self._protection.recheck_after(snapshot.node_name))
+        return Result(requeue_after=self._deps.protection.recheck_after(snapshot.node_name))
 
     def _clear_handled_request(self, snapshot: SlotSnapshot) -> None:
         """Remove the node annotations of a request that has already been carried out."""
@@ -202,7 +184,7 @@ class ReclaimReconciler:
             and reclaim_request is not None
             and is_already_handled(reclaim_request, snapshot.slot)
         ):
-            clear_request(self._client, snapshot.node)
+            clear_request(self._deps.client, snapshot.node)
 
     def _update_status(
         self, reclaim: NodeReclaim, phase: ReclaimPhase, snapshot: SlotSnapshot, changes: Iterable[Condition]
@@ -214,7 +196,7 @@ class ReclaimReconciler:
             "conditions": [entry.to_json() for entry in merged],
             "observedGeneration": reclaim.metadata.generation,
         }
-        self._client.patch_status(reclaim, status)
+        self._deps.client.patch_status(reclaim, status)
 
     def _remove_finalizer(self, reclaim: NodeReclaim) -> None:
         self._patch_finalizers(
@@ -230,7 +212,7 @@ class ReclaimReconciler:
             "finalizers": finalizers or None,
             **({"annotations": new_annotations} if new_annotations else {}),
         }
-        return self._client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+        return self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
 
 
 def return_hint(slot_name: str) -> str:
@@ -248,3 +230,23 @@ def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> tuple[st
     if latest is None or not latest.has_timestamp or reclaim.deleting:
         return reclaim.spec.node_uid, reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
     return latest.node_uid, latest.requested_at
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the reclaim controller."""
+
+    def if_reclaimed(mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
+        # Most machines are not reclaimed. Without this filter, each of their node updates would cause a reconcile.
+        return lambda obj: [request for request in mapper(obj) if deps.reclaims.get(request.name, request.namespace)]
+
+    mappers, namespace = deps.mappers, deps.options.namespace
+    (
+        ControllerBuilder(manager, "reclaim")
+        .for_(NodeReclaim, namespace=namespace)
+        .watches(Node, if_reclaimed(mappers.slot), namespace=namespace, quick=True)
+        .watches(CoreNode, if_reclaimed(mappers.slots_of_node), quick=True)
+        .watches(Job, if_reclaimed(mappers.slot_of_job), namespace=namespace, quick=True)
+        .watches(NodeClaim, if_reclaimed(mappers.slot_of_claim), namespace=namespace, quick=True)
+        .with_options(workers=deps.options.workers)
+        .complete(deps.with_denial_reporting(ReclaimReconciler(deps), "reclaim", slot_denial_key))
+    )

@@ -9,25 +9,25 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.meta import ObjectMeta
-from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
+from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
-from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, Result
+from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result
+from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.reclaim_request import is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
-    from homelab_api.core import CoreNode
     from homelab_api.meta import KubeObject
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.reclaim.eject import ReclaimProtection
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Lister, Request
+    from homelab_autoscaler.runtime import Request
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
 _RETRY_DELAY: Final = 0.5
@@ -42,51 +42,33 @@ class ReclaimRequestReconciler:
             controller carries out their requests unless they are rejected here.
     """
 
-    def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        recorder: EventRecorder,
-        nodes: Lister[CoreNode],
-        slots: Lister[Node],
-        snapshots: CachedSnapshotReader,
-        cluster_api_schedules: Callable[[str], Sequence[KubeObject]],
-        protection: ReclaimProtection,
-    ) -> None:
-        self._client = client
-        self._clock = clock
-        self._events = recorder
-        self._nodes = nodes
-        self._slots = slots
-        self._snapshots = snapshots
-        self._cluster_api_schedules = cluster_api_schedules
-        self._protection = protection
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
         """Accept, reject or clear the node's reclaim request."""
-        node = self._nodes.get(request.name)
+        node = self._deps.nodes.get(request.name)
         reclaim_request = read_reclaim_request(node)
         if node is None or reclaim_request is None:
             return Result()
-        node_slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
-        snapshot = self._snapshots.read(slot.namespace, slot.name) if slot is not None else None
+        snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if snapshot is None or not snapshot.has_machine_owner:
-            machines = self._cluster_api_schedules(node.name)
+            machines = self._deps.cluster_api_schedules(node.name)
             if not machines:
                 self._warn_unhandled(node, reclaim_request)
-            elif protection_reason := self._protection.protection_reason(node):
+            elif protection_reason := self._deps.protection.protection_reason(node):
                 self._reject(node, reclaim_request, protection_reason, machines)
             return Result()
         if is_already_handled(reclaim_request, snapshot.slot):
-            clear_request(self._client, node)
+            clear_request(self._deps.client, node)
             return Result()
-        if protection_reason := self._protection.protection_reason(node, snapshot.slot):
+        if protection_reason := self._deps.protection.protection_reason(node, snapshot.slot):
             self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])
             return Result()
         if not reclaim_request.has_timestamp:
-            set_request_time(self._client, node, self._clock.now())
+            set_request_time(self._deps.client, node, self._deps.clock.now())
             return Result()
         return self._ensure_node_reclaim(snapshot, reclaim_request)
 
@@ -95,8 +77,8 @@ class ReclaimRequestReconciler:
     ) -> None:
         message = f"{protection_reason}: the request ({reclaim_request.reason}) is refused"
         for obj in (*related, node):
-            self._events.event(obj, "Warning", events.NODE_PROTECTED, message)
-        clear_request(self._client, node)
+            self._deps.recorder.event(obj, "Warning", events.NODE_PROTECTED, message)
+        clear_request(self._deps.client, node)
 
     def _ensure_node_reclaim(self, snapshot: SlotSnapshot, reclaim_request: ReclaimRequest) -> Result:
         """Create the NodeReclaim for a request. If an earlier one is being deleted, wait until it is gone."""
@@ -117,13 +99,13 @@ class ReclaimRequestReconciler:
                 name=snapshot.slot.name, namespace=snapshot.slot.namespace, annotations=reclaim_annotations
             )
             try:
-                self._client.create(NodeReclaim(metadata=metadata, spec=spec))
+                self._deps.client.create(NodeReclaim(metadata=metadata, spec=spec))
             except AlreadyExistsError:
                 return Result(requeue_after=_RETRY_DELAY)
         elif existing.spec.source is ReclaimSource.POWER_BUTTON:
             # The owner powered the machine on manually and is now using it. Convert the NodeReclaim into a regular one.
             body = {"metadata": {"uid": existing.uid, "annotations": reclaim_annotations}, "spec": spec.to_json()}
-            self._client.patch(NodeReclaim, existing.name, existing.namespace, MergePatch(body))
+            self._deps.client.patch(NodeReclaim, existing.name, existing.namespace, MergePatch(body))
         return Result()
 
     def _warn_unhandled(self, node: CoreNode, reclaim_request: ReclaimRequest) -> None:
@@ -132,7 +114,7 @@ class ReclaimRequestReconciler:
             f"the request to give the machine back ({reclaim_request.reason}) is not followed: no slot or ScheduledMachine with "
             "killIfCommands stands for this node"
         )
-        self._events.event(
+        self._deps.recorder.event(
             node,
             "Warning",
             events.RECLAIM_UNHEARD,
@@ -140,3 +122,14 @@ class ReclaimRequestReconciler:
             dedupe=(reclaim_request.identity,),
             window=_UNHANDLED_EVENT_INTERVAL,
         )
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the controller for reclaim requests on Kubernetes Nodes."""
+    mappers, namespace = deps.mappers, deps.options.namespace
+    (
+        ControllerBuilder(manager, "owner-request")
+        .for_(CoreNode, predicate=objects(lambda node: names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations))
+        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, quick=True)
+        .complete(deps.with_denial_reporting(ReclaimRequestReconciler(deps), "owner-request", deps.denial_key_for_node))
+    )

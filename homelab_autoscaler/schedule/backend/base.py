@@ -108,7 +108,6 @@ class BackendResult:
         reclaim: The new `status.reclaim`, or None to leave it unchanged.
         error: A problem that a user must fix before the action can succeed, or "".
         reason: The reason for `error`, if there is a specific one.
-        defer_status: Skip the status update. The reconcile at `requeue_at` reports the result.
     """
 
     done: bool = True
@@ -118,7 +117,6 @@ class BackendResult:
     reclaim: ReclaimStatus | None = None
     error: str = ""
     reason: MachineReason | None = None
-    defer_status: bool = False
 
 
 class ScheduleBackend(Protocol):

@@ -20,12 +20,13 @@ from homelab_api.fivespot.v1alpha1 import (
     MachineReason,
     Mode,
     ObjectRef,
+    ScheduledMachine,
 )
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.attempts import exhausted_until
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
@@ -46,23 +47,17 @@ from homelab_autoscaler.schedule.backend.base import (
     RemovalRequest,
 )
 from homelab_autoscaler.schedule.slot_schedule import effective_schedule
+from homelab_autoscaler.schedule.stagger import StartupStagger
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
-    from homelab_autoscaler.claim.create import ClaimFactory
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
     from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
-    from homelab_autoscaler.runtime import Client, Clock, Lister
-    from homelab_autoscaler.schedule.rush import Rush
-    from homelab_autoscaler.schedule.stagger import StartupStagger
-    from homelab_autoscaler.settings import Settings
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _MIN_BACKOFF: Final = timedelta(seconds=10)
@@ -91,30 +86,14 @@ class SlotBackend:
 
     def __init__(
         self,
-        *,
-        client: Client,
-        clock: Clock,
-        settings: Settings,
-        snapshots: CachedSnapshotReader,
-        slots: Lister[Node],
-        machines: Lister[ScheduledMachine],
-        factory: ClaimFactory,
-        stagger: StartupStagger,
-        rush: Rush,
-        node_patcher: NodeWriter,
+        deps: Dependencies,
         manual_power_on: ManualPowerOn,
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
-        self._client = client
-        self._clock = clock
-        self._settings = settings
-        self._snapshots = snapshots
-        self._slots = slots
-        self._machines = machines
-        self._factory = factory
-        self._stagger = stagger
-        self._rush = rush
-        self._node_patcher = node_patcher
+        self._deps = deps
+        self._machines = deps.cache.lister(ScheduledMachine)
+        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings)
+        self._stagger = StartupStagger(deps.settings.start_spread)
         self._manual_power_on = manual_power_on
         self._validate_slot = validate_slot
 
@@ -148,7 +127,7 @@ class SlotBackend:
     def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
         del observed
-        read_at = self._clock.monotonic()
+        read_at = self._deps.clock.monotonic()
         snapshot = self._read_slot(machine)
         if snapshot is None:
             return BackendResult(done=False)
@@ -164,13 +143,10 @@ class SlotBackend:
             max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
             annotations={ANNOTATION_MACHINE_UID: machine.uid},
         )
-        self._rush.claims(snapshot.key)
         try:
             claim = self._factory.create(snapshot.slot, request, read_at=read_at)
         except SlotUnavailableError as error:
             return _waiting(MachineReason.SLOT_BUSY, str(error), now + _REQUEUE_DELAY)
-        if self._rush.holds_back(snapshot.key):
-            return BackendResult(defer_status=True, requeue_at=now + _REQUEUE_DELAY)
         return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
 
     def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
@@ -222,7 +198,7 @@ class SlotBackend:
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
             self._manual_power_on.lend_to_schedule(snapshot.slot, handled)
         with suppress(NotFoundError, ConflictError):
-            self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+            self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
         return BackendResult(reclaim=status)
 
     def remove(
@@ -256,7 +232,7 @@ class SlotBackend:
 
     def _read_slot(self, machine: ScheduledMachine) -> SlotSnapshot | None:
         assert machine.spec.slot_ref is not None
-        return self._snapshots.read(machine.namespace, machine.spec.slot_ref.name)
+        return self._deps.snapshots.read(machine.namespace, machine.spec.slot_ref.name)
 
     def _slot_conflict(self, machine: ScheduledMachine) -> Condition | None:
         """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
@@ -283,7 +259,7 @@ class SlotBackend:
             return
         protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
-            self._node_patcher.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
+            self._deps.node_patcher.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
     def _check_claimable(
         self, machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime
@@ -295,7 +271,7 @@ class SlotBackend:
         invalid = self._validate_slot(snapshot)
         if invalid is not None:
             return _waiting(MachineReason.SLOT_INVALID, f"slot {snapshot.slot.name}: {invalid.message}", None)
-        same_node = self._slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+        same_node = self._deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
         other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
         state = AvailabilityInput(
             snapshot.slot,
@@ -306,11 +282,11 @@ class SlotBackend:
             other_slots,
         )
         powered_on = snapshot.power is PowerState.ON
-        for obstacle in find_obstacles(state, now, self._settings):
+        for obstacle in find_obstacles(state, now, self._deps.settings):
             if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
                 continue
             last = snapshot.slot.status.last_claim
-            requeue_at = exhausted_until(last, self._settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
+            requeue_at = exhausted_until(last, self._deps.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
             reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
             return _waiting(reason, f"slot {snapshot.slot.name}: {obstacle.message}", requeue_at)
         return _failure_backoff(snapshot.slot, now)

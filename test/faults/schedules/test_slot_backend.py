@@ -17,7 +17,6 @@ from homelab_api.meta import format_time
 from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.schedule.rush import FEW
 from homelab_autoscaler.settings import Settings
 
 pytestmark = pytest.mark.faults
@@ -700,7 +699,7 @@ def test_schedule_does_not_power_off_protected_machine(active_workstation):
 
 
 def test_many_windows_opening_at_once_do_not_delay_other_claims(cluster):
-    many = [f"w{number}" for number in range(FEW + 3)]
+    many = [f"w{number}" for number in range(11)]
     for name in many:
         cluster.machine(name)
         cluster.schedule(name, name, schedule={"windows": [{"from": "09:01", "to": "09:20"}]})
@@ -710,7 +709,6 @@ def test_many_windows_opening_at_once_do_not_delay_other_claims(cluster):
     unscheduled_claim = cluster.claim()
     cluster.run(0.2)
     assert cluster.phase(unscheduled_claim) == "booting"
-    assert len(cluster.jobs()) == FEW + 1
     cluster.until("all boot", lambda: len(cluster.jobs()) == len(many) + 1, within=3)
     assert {phase(cluster, name) for name in many} == {"Active"}
     assert all(cluster.sm(name).status.last_scheduled_time for name in many)

@@ -12,6 +12,7 @@ from homelab_api import conditions
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim import create
 from homelab_autoscaler.controllers import setup
+from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.lifecycle import snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -215,7 +216,7 @@ class SystemUnderTest:
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_has_timed_out", lambda ejection, uid: self.stage.late())
         manager = _Manager(self.stage)
-        setup.setup_controllers(manager, SETTINGS, setup.ControllerOptions())
+        setup.setup_controllers(manager, SETTINGS, ControllerOptions())
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]

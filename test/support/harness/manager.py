@@ -8,7 +8,8 @@ import time
 from typing import TYPE_CHECKING, NoReturn
 
 from harness.faults.injector import Fault, FaultInjector, NameNormalizer, WritePoint
-from homelab_autoscaler.controllers.setup import ControllerOptions, setup_controllers
+from homelab_autoscaler.controllers.dependencies import ControllerOptions
+from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.informers import IndexUpdater

@@ -20,7 +20,7 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
-from homelab_autoscaler.controllers.setup import ControllerOptions
+from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler

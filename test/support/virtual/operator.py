@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import JsonObject, KubeObject
-    from homelab_autoscaler.controllers.setup import ControllerOptions
+    from homelab_autoscaler.controllers.dependencies import ControllerOptions
     from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.settings import Settings
     from kube_sandbox.apiserver.store import Store

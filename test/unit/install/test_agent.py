@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from homelab_api import names
-from homelab_autoscaler.controllers.setup import ControllerOptions
+from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.install.agent import (
     AGENT_ANNOTATIONS,
     agent_daemon_set,

@@ -1,0 +1,117 @@
+"""The options and objects that the controllers share, in addition to those of the lifecycle."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, NodeReclaim
+from homelab_autoscaler.claim.create import ClaimFactory
+from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
+from homelab_autoscaler.lifecycle.node.identity import DuplicateIdTracker
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
+from homelab_autoscaler.pod_policy import PodPolicy
+from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
+from homelab_autoscaler.reclaim.eject import ReclaimProtection
+from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
+from homelab_autoscaler.reclaim.restore import Restorer
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.provider.autoscaler_status import AutoscalerHeartbeat
+    from homelab_autoscaler.runtime import Manager, Reconciler, Request
+    from homelab_autoscaler.settings import Settings
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ControllerOptions(LifecycleOptions):
+    """Installation-specific options for the controllers. Timeouts and limits are in `Settings`.
+
+    Attributes:
+        policy: What the Jobs of slots may use.
+        workers: The number of concurrent reconciles per controller.
+        cluster_api: Also manage ScheduledMachines backed by Cluster API, in all namespaces. This needs additional RBAC
+            permissions.
+        agent_namespace: The namespace of the reclaim agents.
+        own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
+        contact: Tracks whether Cluster Autoscaler calls the provider. None if it cannot call.
+        unknown_taints: Returns a message about a Group's readiness taints that are missing from Cluster Autoscaler's
+            flags. None if the flags are unknown.
+    """
+
+    policy: PodPolicy = field(default_factory=PodPolicy)
+    workers: int = 4
+    cluster_api: bool = False
+    agent_namespace: str = names.AGENT_NAMESPACE
+    own_pod: str = ""
+    contact: AutoscalerHeartbeat | None = None
+    unknown_taints: Callable[[Group], str] | None = None
+
+    @property
+    def schedule_namespace(self) -> str | None:
+        """The only namespace whose ScheduledMachines are watched, or None for all namespaces."""
+        return None if self.cluster_api else self.namespace
+
+
+class ControllerDependencies(Dependencies):
+    """The objects that a manager creates once and passes to the `setup` function of every controller."""
+
+    def __init__(self, manager: Manager, settings: Settings, options: ControllerOptions) -> None:
+        self.scheduled_machines = manager.cache.lister(ScheduledMachine)
+        self.schedule_states = ScheduleStateCache()
+        schedules = CachedScheduleLookup(self.scheduled_machines, self.schedule_states, manager.clock)
+        super().__init__(manager, settings, options, schedules)
+        client, recorder = self.client, self.recorder
+        self.options = options
+        self.groups, self.reclaims = self.cache.lister(Group), self.cache.lister(NodeReclaim)
+        duplicate_nodes = DuplicateIdTracker(self.identities, self.slots_for_node)
+        self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, duplicate_nodes)
+        self.claim_factory = ClaimFactory(client, self.clock, settings)
+        self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
+        self._denial_reporter = DenialReporter(
+            denials=self.denials,
+            slots=self.slots,
+            claims=self.claims,
+            slot_conditions=self.slot_conditions,
+            claim_status=self.claim_status,
+            recorder=recorder,
+        )
+
+        # Parts of reclaiming that more than one controller uses.
+        self.manual_power_on = ManualPowerOn(client, recorder)
+        self.restorer = Restorer(client, self.node_patcher, self.jobs, settings.return_grace)
+        self.schedule_disabler = ScheduleDisabler(client, recorder)
+        self.agent_config = AgentConfigWriter(client, options.agent_namespace)
+        self.protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
+
+    def with_denial_reporting(
+        self, inner: Reconciler, controller: str, key_for: Callable[[Request], SlotKey]
+    ) -> DenialReportingReconciler:
+        """Wrap a reconciler so that requests denied by the API server are reported and retried with backoff."""
+        return DenialReportingReconciler(
+            inner=inner,
+            controller=controller,
+            key_for=key_for,
+            denials=self.denials,
+            reporter=self._denial_reporter,
+            clock=self.clock,
+        )
+
+    def denial_key_for_node(self, request: Request) -> SlotKey:
+        """Return the key of the node's slot, where users look for denials, or else the node's own key."""
+        slot = next(iter(self.slots_for_node(request.name)), None)
+        return node_denial_key(request) if slot is None else SlotKey(slot.namespace, slot.name)
+
+    def cluster_api_schedules(self, node_name: str) -> list[ScheduledMachine]:
+        """Return the ScheduledMachines whose Cluster API machine is this Kubernetes Node."""
+        return self.scheduled_machines.by_index(INDEX_MACHINE_NODE, node_name)
