@@ -59,7 +59,6 @@ class ScheduledMachineReconciler:
     Args:
         slot_backend: The backend for ScheduledMachines that have a `slotRef`.
         cluster_api_backend: The backend for all other ScheduledMachines.
-        upstream_controller: Detects whether the 5-spot controller is managing these objects.
     """
 
     def __init__(

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import claim, group, job_monitor, observation, power_cycle_test, schedule
+from homelab_autoscaler.controllers import group, job_monitor, observation, power_cycle_test, schedule
+from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
 from homelab_autoscaler.controllers.reclaim import controller as reclaim_controller
@@ -56,7 +57,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     deps = ControllerDependencies(manager, settings, options)
     monitor = job_monitor.setup(manager, deps)
     slot_controller.setup(manager, deps, monitor)
-    claim.setup(manager, deps)
+    claim_controller.setup(manager, deps)
     observation.setup(manager, deps)
     group.setup(manager, deps)
     schedule.setup(manager, deps)

@@ -27,11 +27,7 @@ _NOT_INSTALLED_RETRY_INTERVAL = 3600.0
 
 
 class AgentReconciler:
-    """Reconciles each node's agent label and agent ConfigMap.
-
-    Args:
-        cluster_api_schedules: Returns the ScheduledMachines that use Cluster API for a node name.
-    """
+    """Reconciles each node's agent label and agent ConfigMap."""
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps

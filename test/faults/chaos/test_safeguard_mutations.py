@@ -15,7 +15,8 @@ from virtual.runner import VirtualRunner
 
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.controllers import claim as claim_controller
+from homelab_autoscaler.controllers.claim import active as active_claim
+from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot.controller import SlotReconciler
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
@@ -54,7 +55,7 @@ def problems_with_mutation(monkeypatch, mutate, plan, name="boot"):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-179", "FAULT-136")
 def test_detects_claim_completed_before_power_off(monkeypatch):
-    monkeypatch.setattr(claim_controller, "can_finalize_claim", lambda _: True)
+    monkeypatch.setattr(claim_cleanup, "can_finalize_claim", lambda _: True)
     assert "S3" in violated_invariants("shutdown")
 
 
@@ -79,7 +80,7 @@ def test_detects_job_unsuspended_without_preconditions(monkeypatch):
 @pytest.mark.slow
 def test_detects_unlimited_boot_attempts(monkeypatch):
     baseline = record_baseline(VirtualRunner(), find_scenario("failing_job_three_times"), times=1)
-    monkeypatch.setattr(claim_controller, "next_attempt", lambda *_: 1)
+    monkeypatch.setattr(active_claim, "next_attempt", lambda *_: 1)
     mutated = VirtualRunner().run(find_scenario("failing_job_three_times"))
     assert "ledger" in " ".join(mutated.outcome.differences(baseline.outcome))
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.availability import ObstacleKind
 from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.controllers import claim as claim_controller
-from homelab_autoscaler.controllers.claim import ClaimReconciler
+from homelab_autoscaler.controllers.claim import active as active_claim
+from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot.controller import SlotReconciler
 from homelab_autoscaler.controllers.slot.pending_shutdown import PendingShutdownTracker
 from homelab_autoscaler.lifecycle import annotation_repair, monitor, snapshot
@@ -273,7 +273,7 @@ MUTATIONS = {
         "a machine that is on",
     ),
     "off has to be confirmed": Mutation(
-        _override(claim_controller, "may_release", lambda value: matching_rule(value).number in (10, 12)),
+        _override(claim_cleanup, "can_finalize_claim", lambda value: matching_rule(value).number in (10, 12)),
         FALSE_SHUTDOWN,
         0,
         1,
@@ -303,10 +303,10 @@ MUTATIONS = {
         _override(shutdown, "next_attempt", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
     ),
     "boots have a deadline": Mutation(
-        _override(claim_controller, "overdue", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
+        _override(active_claim, "is_past_deadline", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
     ),
     "a ready claim's machine is watched": Mutation(
-        _override(ClaimReconciler, "_watch_machine", lambda *_: None), READY, 0, 1, "stays ready"
+        _override(active_claim, "check_heartbeat", lambda *_: None), READY, 0, 1, "stays ready"
     ),
     "Nodes of powered-off machines are deleted": Mutation(
         _override(NodeWriter, "delete", lambda *_: None), READY, 1, 0, "node object"
@@ -316,7 +316,12 @@ MUTATIONS = {
     ),
     "Jobs are identified by immutable fields": Mutation(_identify_jobs_by_labels, OFF, 1, 1, "while Job", hands=1),
     "the claim's finalizer is put back": Mutation(
-        _override(claim_controller, "_stripped", lambda *_: False), READY, 0, 0, "without its finalizer", hands=1
+        _override(active_claim, "_is_finalizer_missing", lambda *_: False),
+        READY,
+        0,
+        0,
+        "without its finalizer",
+        hands=1,
     ),
     "the slot's finalizer is put back": Mutation(
         _override(PendingShutdownTracker, "_needs_finalizer", lambda *_: False),

@@ -1,0 +1,214 @@
+"""The checks for an active claim: immediate failures, attempts, freezes, expiry and the startup deadline."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import (
+    ClaimCondition,
+    ClaimPhase,
+    NodeClaim,
+    Reason,
+    SlotCondition,
+)
+from homelab_autoscaler.claim.attempts import next_attempt
+from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
+from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
+from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
+from homelab_autoscaler.phase import describe_deletion
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import updated_claim_pause
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+log = structlog.get_logger(__name__)
+
+_NO_DEADLINE: Final = new_condition(
+    ClaimCondition.NO_DEADLINE,
+    True,
+    "NoDeadline",
+    "spec.deadlineAt is not set: a boot that never starts holds its slot until the claim is deleted",
+)
+_DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
+_DEADLINE_NOT_NEEDED: Final = new_condition(
+    ClaimCondition.NO_DEADLINE, False, "BootOver", "the machine is ready: no boot is limited"
+)
+
+
+def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
+    failure = _find_immediate_failure(deps, snapshot, claim)
+    if failure is not None:
+        deps.claim_status.fail(claim, *failure)
+        return None
+    if claim.deleting:
+        return reconcile_deleting(deps, snapshot, claim)
+    if claim.status.attempt == 0:
+        claim = _assign_attempt(deps, snapshot, claim)
+    if _is_finalizer_missing(snapshot, claim):
+        return _restore_finalizer(deps, claim, snapshot.now)
+    claim = _pause_during_freeze(deps, snapshot, claim)
+    if is_expired(claim, snapshot.now):
+        _expire(deps, claim)
+        return None
+    claim = deps.claim_status.update_observed_generation(claim)
+    if claim.phase is ClaimPhase.READY:
+        if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
+            claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
+        return check_heartbeat(deps, snapshot, deps.claim_status.clear_deadline(claim))
+    if not _enforce_startup_limits(deps, snapshot, claim):
+        _update_no_deadline_condition(deps, claim)
+    return claim.spec.deadline_at
+
+
+def _update_no_deadline_condition(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
+    if claim.spec.deadline_at is None:
+        deps.claim_status.set_conditions(claim, _NO_DEADLINE)
+    elif is_condition_true(claim, ClaimCondition.NO_DEADLINE):
+        deps.claim_status.set_conditions(claim, _DEADLINE_SET)
+
+
+def requeue_by_expiry(
+    deps: ControllerDependencies, claim: NodeClaim, requeue_at: datetime | None, now: datetime
+) -> datetime | None:
+    """Bring the requeue time forward to the claim's expiry if that is earlier."""
+    expires_at = claim.spec.expires_at
+    if expires_at is None or expires_at <= now or not claim.wants_machine:
+        return requeue_at
+    return min(expires_at, requeue_at or now + timedelta(seconds=deps.settings.idle_resync))
+
+
+def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """End an expired claim as if its creator had released it.
+
+    A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
+    schedule does not mistake it for a claim that a user deleted.
+    """
+    if claim.committed or claim.phase is not ClaimPhase.PENDING:
+        deps.claim_factory.expire(claim)
+        return
+    expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
+    deps.claim_status.transition(
+        claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {expires_at}: no boot had begun"
+    )
+
+
+def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+    """Record a freeze on the claim and move its deadline accordingly, in a single write."""
+    pause = updated_claim_pause(claim, snapshot.group, snapshot.freeze, snapshot.now)
+    if pause is None:
+        return claim
+    metadata = {
+        "resourceVersion": claim.metadata.resource_version,
+        "annotations": {names.ANNOTATION_STOOD_STILL: pause.serialize()},
+    }
+    body: JsonObject = {"metadata": metadata}
+    if pause.deadline is not None and claim.in_boot_window:
+        body["spec"] = {"deadlineAt": format_time(pause.deadline)}
+    return deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
+
+
+def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime:
+    """Add a removed finalizer back. Without it, deleting the claim would not wait for the shutdown."""
+    finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
+    metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
+    log.warning("restored the removed finalizer of a claim", claim=claim.name)
+    deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+    return now
+
+
+def _find_immediate_failure(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
+) -> tuple[Reason, str] | None:
+    """Return the reason and message if the claim must fail now, or None.
+
+    The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid slot.
+    """
+    owning_claim = snapshot.owning_claim
+    if owning_claim is not None and owning_claim.uid != claim.uid:
+        return Reason.SUPERSEDED, f"claim {owning_claim.name} is newer and owns slot {claim.slot_name}"
+    if snapshot.reclaim is not None and not snapshot.is_returning:
+        reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
+        return Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reclaim_reason}"
+    if snapshot.slot.deleting and not claim.deleting:
+        return Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted"
+    if claim.phase is ClaimPhase.PENDING and not claim.committed:
+        node_slots = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+        config_error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
+        if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
+            return Reason.INVALID_SLOT, config_error.message
+    return None
+
+
+def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+    """Set the attempt number. Summarize finished claims first, because it continues their failure streak."""
+    slot = snapshot.slot
+    for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
+        slot = record_summary(deps, slot, finished)
+    last_claim = slot.status.last_claim
+    return deps.claim_status.set_attempt(claim, next_attempt(last_claim, claim.spec.call, snapshot.now, deps.settings))
+
+
+def _enforce_startup_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Fail the claim if it exceeded the attempt limit or its deadline. Return True if it was failed."""
+    if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
+        message = f"{deps.settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
+        deps.claim_status.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, message)
+        return True
+    if is_past_deadline(claim, snapshot.now):
+        requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
+        denial_message = deps.denials.summary(SlotKey(*snapshot.key))
+        message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
+        lock_message = _describe_delaying_lock(deps, snapshot, claim)
+        if lock_message:
+            deps.claim_status.fail(claim, Reason.SLOT_LOCKED, f"{message}: {lock_message}")
+            return True
+        message = f"{message}: {denial_message}" if denial_message else message
+        if is_condition_true(claim, ClaimCondition.JOB_LOST):
+            message += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
+        deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
+        message += f": {deletion_message}" if deletion_message else ""
+        deps.claim_status.fail(claim, Reason.DEADLINE_EXCEEDED, message)
+        return True
+    return False
+
+
+def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
+    """Describe the lock that made the startup miss its deadline, or return "" if no lock is to blame.
+
+    A lock that was released early enough to leave time for a full startup is not to blame.
+    """
+    blocking_lock = deps.locks.conflict(snapshot.slot)
+    if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
+        return str(blocking_lock)
+    locked, deadline = claim.condition(ClaimCondition.LOCKED), claim.spec.deadline_at
+    if locked is None or locked.last_transition_time is None or deadline is None or locked.status == "True":
+        return locked.message if locked is not None and locked.status == "True" else ""
+    startup_seconds = deps.settings.boot_budget - deps.settings.deadline_slack
+    return "" if deadline - locked.last_transition_time >= timedelta(seconds=startup_seconds) else locked.message
+
+
+def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the claim was committed but no longer has the machine finalizer."""
+    if claim.committed:
+        return False
+    record = PendingShutdown.read(snapshot.slot)
+    has_started = claim.status.started_at is not None or claim.phase is ClaimPhase.READY
+    return has_started or (
+        record is not None and record.claim_uid == claim.uid and record.is_pending and claim.status.job_name != ""
+    )

@@ -1,0 +1,257 @@
+"""Completes deleted claims, removes the finalizer of finished claims and deletes them after their TTL."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import (
+    ClaimCondition,
+    ClaimPhase,
+    Node,
+    NodeClaim,
+    NodeClaimSpec,
+    PowerState,
+    Reason,
+    SlotCondition,
+)
+from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
+from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
+from homelab_autoscaler.lifecycle import pending_shutdown
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.phase import can_finalize_claim
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_shutdown
+from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+log = structlog.get_logger(__name__)
+
+_DEFAULT_TTL: Final = NodeClaimSpec.model_fields["ttl_seconds_after_finished"].default
+
+
+def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down."""
+    if _is_abandoned(snapshot, claim):
+        _complete(deps, claim, Reason.ABANDONED, "given up by hand: the machine may still be on")
+        return None
+    has_running_job = any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs())
+    if not has_running_job and can_finalize_claim(snapshot.decision_input()):
+        _complete(deps, claim, end_reason(claim), "")
+        return None
+    if not has_running_job and _is_shutdown_unprovable(deps, snapshot, claim):
+        warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
+        _report_power_unknown(deps, snapshot, warning)
+        _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
+        return None
+    update_kubelet_alive_condition(deps, snapshot, claim)
+    return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+
+
+def _complete(
+    deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str, *, power_unknown: bool = False
+) -> None:
+    """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
+    condition_reason = "ConfirmedOff" if not warning else (reason if reason is Reason.ABANDONED else "ShutdownUnproven")
+    changes = [new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None if warning else True, condition_reason, warning)]
+    if power_unknown:
+        changes.append(new_condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownUnproven", warning))
+    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
+
+
+def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    abandoned_uids = (
+        claim.metadata.annotations.get(names.ANNOTATION_ABANDON),
+        snapshot.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
+    )
+    return claim.uid in abandoned_uids or snapshot.slot.uid in abandoned_uids
+
+
+def _is_shutdown_unprovable(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether to give up on a pending shutdown: no heartbeat, and no shutdown attempts left.
+
+    One attempt is enough if the machine never came up and the shutdown Job could not reach it.
+    """
+    if (
+        snapshot.power is PowerState.ON
+        or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
+        or not snapshot.claim_needs_shutdown(claim)
+    ):
+        return False
+    if snapshot.never_booted_and_unreachable(claim):
+        return True
+    out_of_attempts = claim.status.shutdown_attempts >= deps.settings.max_attempts
+    last_shutdown_end = snapshot.shutdown_ended_at()
+    has_settled = last_shutdown_end is None or snapshot.now >= last_shutdown_end + timedelta(
+        seconds=deps.settings.off_settle
+    )
+    return out_of_attempts and has_settled
+
+
+def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Summarize a finished claim, then finalize or delete it. Return when to requeue, or None."""
+    if claim in claims_to_summarize(snapshot):
+        record_summary(deps, snapshot.slot, claim)
+    if claim.committed:
+        return _finalize(deps, snapshot, claim)
+    return None if claim.deleting else _delete_after_ttl(deps, snapshot, claim)
+
+
+def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -> Node:
+    """Store the claim's summary in the slot's `status.lastClaim` and return the updated slot."""
+    summary = summarize_claim(claim, slot.status.last_claim, recently_returned=is_created_in_return_grace(claim, slot))
+    if slot.status.last_claim == summary:
+        return slot
+    log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)
+    return deps.client.patch_status(
+        slot, {"lastClaim": summary.to_replacement_patch()}, resource_version=slot.metadata.resource_version
+    )
+
+
+def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Remove a finished claim's finalizer once the claim is no longer responsible for the machine."""
+    requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+    if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+        return requeue_at
+    if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim):
+        return _clean_up_and_remove_finalizer(deps, snapshot, claim)
+    owning_claim = snapshot.owning_claim
+    if owning_claim is not None and owning_claim.active:
+        return _hand_over(deps, snapshot, claim, owning_claim)
+    # If a reclaimed slot is being deleted, the operator will never power its machine off, however the claim ended.
+    stays_with_owner = snapshot.reclaim is not None and snapshot.slot.deleting
+    if stays_with_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
+        return _finalize_after_reclaim(deps, snapshot, claim)
+    confirmed_off = (
+        owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
+    )
+    if not confirmed_off and not _is_shutdown_unprovable(deps, snapshot, claim):
+        return requeue_at
+    if not confirmed_off:
+        _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
+    return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
+
+
+def _hand_over(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
+) -> datetime | None:
+    """Pass the pending shutdown to the slot's active claim, once that claim is committed."""
+    if not owning_claim.committed:
+        return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+    if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
+        deps.claim_status.inherit_pending_shutdown(owning_claim)
+    return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
+
+
+def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Remove the finalizer after the reclaim ends, and report PowerUnknown if a shutdown is unproven.
+
+    If the slot is being deleted, the owner keeps the machine permanently and there is nothing to wait for.
+    """
+    if snapshot.is_reclaimed and not snapshot.slot.deleting:
+        return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+    if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
+        _report_power_unknown(deps, snapshot, "the owner had the machine, and nobody saw it going off")
+    return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
+
+
+def _report_power_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot, detail: str) -> None:
+    deps.slot_conditions.set(
+        snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownUnproven", f"{detail}; look at it")
+    )
+
+
+def _clean_up_and_remove_finalizer(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, *, delete_node: bool = True
+) -> datetime | None:
+    """Delete the Kubernetes node if allowed, close the slot's pending shutdown and remove the finalizer.
+
+    The finalizer is removed last, so that the claim still exists to repeat the cleanup after a crash.
+
+    Returns:
+        When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
+    """
+    if (
+        delete_node
+        and not snapshot.dry_run
+        and snapshot.is_proven_off
+        and can_finalize_claim(snapshot.decision_input())
+    ):
+        off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
+        requeue_at = deps.node_deleter.step(snapshot, off_at)
+        if requeue_at is not None:
+            return requeue_at
+    record = PendingShutdown.read(snapshot.slot)
+    if record is not None and record.claim_uid == claim.uid and record.is_pending:
+        # The Job monitor may not have recorded the shutdown yet. Both write the same value, so the order does not
+        # matter.
+        completed_at = max(
+            filter(None, (job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim))),
+            default=None,
+        )
+        annotation_patch = (
+            pending_shutdown.completed_annotation(snapshot.slot, completed_at)
+            if completed_at
+            else pending_shutdown.removed_annotation(snapshot.slot)
+        )
+        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
+    finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
+    metadata = {
+        "uid": claim.uid,
+        "resourceVersion": claim.metadata.resource_version,
+        "finalizers": finalizers or None,
+    }
+    try:
+        deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+    except NotFoundError:
+        return None
+    return None
+
+
+def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Delete a finished claim after its TTL, unless one of its Jobs is still running."""
+    finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
+    ttl = max(ttl_seconds(deps, claim), deps.settings.collect_min)
+    delete_at = finished_at + timedelta(seconds=ttl)
+    if snapshot.now < delete_at:
+        return delete_at
+    if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+        return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+    delete_claim(deps, claim)
+    return None
+
+
+def ttl_seconds(deps: ControllerDependencies, claim: NodeClaim) -> float:
+    """Return the claim's TTL. The `claim_ttl` setting replaces the CRD's default value."""
+    ttl = claim.spec.ttl_seconds_after_finished
+    return deps.settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
+
+
+def delete_claim(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Delete the claim unless it is already gone or was replaced."""
+    try:
+        deps.client.delete(NodeClaim, claim.name, claim.namespace, uid=claim.uid)
+    except (NotFoundError, ConflictError):
+        return
+
+
+def claims_to_summarize(snapshot: SlotSnapshot) -> list[NodeClaim]:
+    """Return the finished claims that are newer than the slot's `status.lastClaim`.
+
+    The list is empty while an active claim already has its attempt number.
+    """
+    if any(claim.active and claim.status.attempt for claim in snapshot.claims):
+        return []
+    return [claim for claim in snapshot.claims if needs_summary(claim, snapshot.slot.status.last_claim)]

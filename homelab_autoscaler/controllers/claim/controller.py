@@ -1,0 +1,125 @@
+"""Reconciles a claim by choosing the steps for its state, and handles claims whose slot is missing."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import (
+    ClaimCondition,
+    Group,
+    Node,
+    NodeClaim,
+    NodeReclaim,
+    Reason,
+)
+from homelab_autoscaler.controllers.claim.active import reconcile_active, requeue_by_expiry
+from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime.controller.predicate import annotations_changed
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.runtime import Request
+
+
+class ClaimReconciler:
+    """Reconciles NodeClaims."""
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile one claim."""
+        deps = self._deps
+        claim = deps.claims.get(request.name, request.namespace)
+        if claim is None:
+            return Result()
+        snapshot = deps.snapshots.read(claim.namespace, claim.slot_name)
+        now = deps.clock.now()
+        if snapshot is None:
+            requeue_at = _reconcile_without_slot(deps, claim, now)
+        elif claim.spec.unsupported_reason and claim.wants_machine and not (snapshot.reclaim or snapshot.slot.deleting):
+            # Leave the claim alone, because the fields that this version cannot read may affect how it ends. The slot
+            # reports the problem.
+            requeue_at = None
+        elif claim.active:
+            requeue_at = requeue_by_expiry(deps, claim, reconcile_active(deps, snapshot, claim), now)
+        else:
+            requeue_at = reconcile_finished(deps, snapshot, claim)
+        if requeue_at is None:
+            return Result(requeue_after=deps.settings.idle_resync)
+        return Result(requeue_after=max(0.01, (requeue_at - now).total_seconds()))
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the claim controller."""
+
+    def denial_key(request: Request) -> SlotKey:
+        claim = deps.claims.get(request.name, request.namespace)
+        return GLOBAL_KEY if claim is None else SlotKey(claim.namespace, claim.slot_name)
+
+    mappers, namespace = deps.mappers, deps.options.namespace
+    (
+        ControllerBuilder(manager, "claim")
+        .for_(NodeClaim, namespace=namespace)
+        .watches(Node, mappers.claims_of_slot, namespace=namespace, quick=True)
+        .watches(CoreNode, mappers.claims_of_node, quick=True)
+        .watches(Job, mappers.claims_of_job, namespace=namespace, quick=True)
+        .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, quick=True)
+        .watches(Group, mappers.claims_of_group, predicate=annotations_changed, namespace=namespace)
+        .with_options(workers=deps.options.workers)
+        .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
+    )
+
+
+def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
+    """Handle a claim whose slot is missing. A committed claim keeps its finalizer until it is abandoned."""
+    if _slot_exists_uncached(deps, claim):
+        return now + timedelta(seconds=deps.settings.drain_pass)
+    if claim.active:
+        message = (
+            f'spec.slotRef.name: "{claim.slot_name}" is no slot in namespace "{claim.namespace}": '
+            "create the slot first, or name another one"
+        )
+        slot_never_existed = claim.in_boot_window and all(
+            reference.kind != "Node" for reference in claim.metadata.owner_references
+        )
+        deps.claim_status.fail(claim, Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED, message)
+        return None
+    if claim.committed:
+        if claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid:
+            finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
+            metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
+            deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+            return None
+        deps.claim_status.set_conditions(
+            claim,
+            new_condition(
+                ClaimCondition.NEEDS_HUMAN,
+                True,
+                "SlotMissing",
+                f"slot {claim.slot_name} is gone, so nobody can switch its machine off: do it by hand, then "
+                f"annotate this claim with {names.ANNOTATION_ABANDON}={claim.uid}",
+            ),
+        )
+        return None
+    finished_at = claim.status.finished_at or now
+    delete_at = finished_at + timedelta(seconds=max(ttl_seconds(deps, claim), deps.settings.collect_min))
+    if now < delete_at:
+        return delete_at
+    if not claim.deleting:
+        delete_claim(deps, claim)
+    return None
+
+
+def _slot_exists_uncached(deps: ControllerDependencies, claim: NodeClaim) -> bool:
+    try:
+        deps.client.get(Node, claim.slot_name, claim.namespace)
+    except NotFoundError:
+        return False
+    return True
