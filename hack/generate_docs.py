@@ -182,8 +182,8 @@ One page for each: what it means, and what to do. All of them are reports; nothi
 def decision_table_markdown() -> str:
     """Return the slot decision table as Markdown."""
     lines = [
-        "| # | Owning claim | Power | Usable | Slot reports | State | Fires |",
-        "|---|---|---|---|---|---|---|",
+        "| # | Name | Owning claim | Power | Usable | Slot reports | State | Fires |",
+        "|---|---|---|---|---|---|---|---|",
         *(f"| {' | '.join(_rule_cells(rule))} |" for rule in RULES),
     ]
     return "\n".join(lines)
@@ -191,6 +191,7 @@ def decision_table_markdown() -> str:
 
 def _rule_cells(rule: Rule) -> Iterator[str]:
     yield str(rule.number)
+    yield f"`{rule.name}`"
     yield (
         "any; the slot is *held*"
         if rule.reclaimed

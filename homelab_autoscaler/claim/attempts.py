@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, LastClaim, Reason
+from homelab_autoscaler.claim.sources import SOURCES
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -45,7 +46,7 @@ def next_attempt(last_claim: LastClaim | None, call: Call, now: datetime, settin
     if last_claim is None or last_claim.streak_at is None:
         return 1
     if last_claim.attempt >= settings.max_attempts and (
-        call is Call.MANUAL or not is_exhausted(last_claim, now, settings)
+        SOURCES[call].resets_attempts or not is_exhausted(last_claim, now, settings)
     ):
         return 1
     return last_claim.attempt + 1

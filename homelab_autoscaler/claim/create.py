@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
 
 from homelab_api import names
 from homelab_api.meta import KubeObject, ObjectMeta, format_duration
-from homelab_api.v2alpha1 import MAX_DRAIN_TIMEOUT, Call, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
+from homelab_api.v2alpha1 import MAX_DRAIN_TIMEOUT, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
 from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
 from homelab_autoscaler.claim.names import next_claim_name, slot_labels
 from homelab_autoscaler.runtime.client.patch import MergePatch
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.claim.sources import ClaimSource
     from homelab_autoscaler.runtime.client.patch import Patch
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
@@ -106,14 +107,14 @@ class ClaimRequest:
     """The parameters of a new claim.
 
     Attributes:
-        call: What is requesting the machine.
+        source: What is requesting the machine.
         max_node_provision_time: The minimum boot window, also stored in the claim. None uses the boot budget.
         ttl_seconds_after_finished: How long to keep the finished claim. None uses the CRD's default.
         expires_at: When a manual claim expires. None keeps it until it is released.
         annotations: Additional annotations for the claim.
     """
 
-    call: Call
+    source: ClaimSource
     max_node_provision_time: timedelta | None = None
     ttl_seconds_after_finished: int | None = None
     expires_at: datetime | None = None
@@ -137,7 +138,7 @@ class ClaimFactory:
         window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
         spec = NodeClaimSpec(
             slot_ref=SlotRef(name=slot.name),
-            call=request.call,
+            call=request.source.call,
             group=slot.group,
             requested_at=now,
             deadline_at=now + timedelta(seconds=window),

@@ -12,6 +12,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
 from homelab_autoscaler.runtime import Result
 from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
@@ -63,7 +64,7 @@ class PowerCycleTestReconciler:
         if active:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
-        request = ClaimRequest(call, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
+        request = ClaimRequest(SOURCES[call], provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
         try:
             self._factory.create(slot, request, read_at=read_at)
         except SlotUnavailableError:

@@ -20,7 +20,7 @@ from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
@@ -143,7 +143,7 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
             record,
             job_name=latest.name,
             claim_uid=claim_uid,
-            in_progress=not latest.finished,
+            phase=ShutdownPhase.IDLE if latest.finished else ShutdownPhase.IN_PROGRESS,
             ended_at=_finished_at(latest),
         )
     if (

@@ -33,12 +33,31 @@ class Operation(StrEnum):
     SHUTDOWN_NODE = "ShutdownNode"
 
 
+class RuleName(StrEnum):
+    """The name of a rule. Code refers to rules by name, never by number."""
+
+    RECLAIMED = "Reclaimed"
+    UNCLAIMED_OFF = "UnclaimedOff"
+    UNCLAIMED_ON = "UnclaimedOn"
+    PENDING_OFF = "PendingOff"
+    PENDING_ON = "PendingOn"
+    BOOTING = "Booting"
+    READY = "Ready"
+    READY_UNUSABLE = "ReadyUnusable"
+    READY_OFF = "ReadyOff"
+    RELEASED_ON = "ReleasedOn"
+    RELEASED_OFF = "ReleasedOff"
+    ENDED_ON = "EndedOn"
+    ENDED_OFF = "EndedOff"
+
+
 @dataclass(frozen=True, slots=True)
 class Rule:
     """One rule of the decision table.
 
     Attributes:
-        number: The rule's number in the documentation.
+        number: The rule's number, used only for display.
+        name: The name by which code refers to the rule.
         reclaimed: The rule matches reclaimed machines.
         claim_kinds: The kinds of owning claim that the rule matches.
         power: The power state that the rule matches. None matches both.
@@ -54,6 +73,7 @@ class Rule:
     """
 
     number: int
+    name: RuleName
     reclaimed: bool
     claim_kinds: frozenset[ClaimKind]
     power: PowerState | None
@@ -80,6 +100,7 @@ class Rule:
 
 def _rule(  # noqa: PLR0917 - positional arguments keep the table readable
     number: int,
+    name: RuleName,
     claims: ClaimKind | frozenset[ClaimKind],
     power: PowerState | None,
     slot_phase: SlotPhase,
@@ -95,6 +116,7 @@ def _rule(  # noqa: PLR0917 - positional arguments keep the table readable
     kinds = claims if isinstance(claims, frozenset) else frozenset({claims})
     return Rule(
         number=number,
+        name=name,
         reclaimed=reclaimed,
         claim_kinds=kinds,
         power=power,
@@ -116,6 +138,7 @@ _S = MachineState
 RULES: Final[tuple[Rule, ...]] = (
     _rule(
         0,
+        RuleName.RECLAIMED,
         frozenset(ClaimKind),
         None,
         SlotPhase.RECLAIMED,
@@ -127,6 +150,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         1,
+        RuleName.UNCLAIMED_OFF,
         ClaimKind.NONE,
         _OFF,
         SlotPhase.OFF,
@@ -136,6 +160,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         2,
+        RuleName.UNCLAIMED_ON,
         ClaimKind.NONE,
         _ON,
         SlotPhase.DRAINING,
@@ -146,6 +171,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         3,
+        RuleName.PENDING_OFF,
         ClaimKind.PENDING,
         _OFF,
         SlotPhase.PENDING,
@@ -156,6 +182,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         4,
+        RuleName.PENDING_ON,
         ClaimKind.PENDING,
         _ON,
         SlotPhase.BOOTING,
@@ -165,6 +192,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         5,
+        RuleName.BOOTING,
         ClaimKind.BOOTING,
         None,
         SlotPhase.BOOTING,
@@ -174,6 +202,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         6,
+        RuleName.READY,
         ClaimKind.READY,
         _ON,
         SlotPhase.READY,
@@ -184,6 +213,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         7,
+        RuleName.READY_UNUSABLE,
         ClaimKind.READY,
         _ON,
         SlotPhase.BOOTING,
@@ -194,6 +224,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         8,
+        RuleName.READY_OFF,
         ClaimKind.READY,
         _OFF,
         SlotPhase.BOOTING,
@@ -203,6 +234,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         9,
+        RuleName.RELEASED_ON,
         ClaimKind.DELETING,
         _ON,
         SlotPhase.DRAINING,
@@ -213,6 +245,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         10,
+        RuleName.RELEASED_OFF,
         ClaimKind.DELETING,
         _OFF,
         SlotPhase.OFF,
@@ -222,6 +255,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         11,
+        RuleName.ENDED_ON,
         ClaimKind.TERMINAL,
         _ON,
         SlotPhase.DRAINING,
@@ -232,6 +266,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         12,
+        RuleName.ENDED_OFF,
         ClaimKind.TERMINAL,
         _OFF,
         SlotPhase.OFF,
@@ -278,21 +313,9 @@ def next_event(inputs: Input) -> Operation | None:
     return matching_rule(inputs).operation
 
 
-def is_free(inputs: Input) -> bool:
-    """Return whether the machine counts as off, is not reclaimed and has no active claim.
-
-    This is not enough to claim the slot. See `claim.availability` for the other requirements.
-    """
-    return (
-        derive(inputs) is SlotPhase.OFF
-        and inputs.claim_kind is not ClaimKind.DELETING
-        and not inputs.has_duplicate_claims
-    )
-
-
 def can_finalize_claim(inputs: Input) -> bool:
     """Return whether a deleted or finished claim may drop its finalizer because the machine is off.
 
     The machine must be confirmed off. A node that is merely not Ready proves nothing.
     """
-    return matching_rule(inputs).number in (10, 12) and inputs.off_confirmed
+    return matching_rule(inputs).name in {RuleName.RELEASED_OFF, RuleName.ENDED_OFF} and inputs.off_confirmed

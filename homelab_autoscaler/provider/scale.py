@@ -17,8 +17,9 @@ import structlog
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import KubeObject, format_time
-from homelab_api.v2alpha1 import Call, ClaimPhase, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.store import ObjectKey
 from homelab_autoscaler.provider.state.view import has_own_node
@@ -160,10 +161,10 @@ class Scaler:
             unregistered = [
                 i.claim for i in view.instances if i.claim.wants_machine and not self._pool.has_registered_node(i.claim)
             ]
-            autoscaler_claims = [claim for claim in unregistered if claim.spec.call is Call.INCREASE_SIZE]
+            preferred = [claim for claim in unregistered if source_of(claim).cancelled_first]
             try:
-                released = self._cancel_claims(autoscaler_claims, -delta) or self._cancel_claims(
-                    [claim for claim in unregistered if claim not in autoscaler_claims], -delta
+                released = self._cancel_claims(preferred, -delta) or self._cancel_claims(
+                    [claim for claim in unregistered if claim not in preferred], -delta
                 )
             except ApiError as error:
                 raise to_call_error(f'group "{view.id}": cannot lower the target', error) from error
@@ -201,7 +202,7 @@ class Scaler:
 
         If this raises, `placed` holds the claims to roll back.
         """
-        request = ClaimRequest(Call.INCREASE_SIZE, max_node_provision_time=self._provision_time(view.group))
+        request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group))
         candidates = list(view.free)
         rejections: list[str] = []
         while len(placed) < delta:

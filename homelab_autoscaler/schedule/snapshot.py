@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1alpha1 import Mode
-from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.grace import drain_timeout, grace_period, skip_until
 from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
@@ -112,8 +112,8 @@ def _skip_deadline(
     A spec change or a new manual claim cancels the skip.
     """
     status = machine.status
-    has_manual_claim = observed.refs.claim is not None and observed.refs.claim.call is Call.MANUAL
-    if status.observed_generation != machine.metadata.generation or has_manual_claim:
+    cancelled_by_claim = observed.refs.claim is not None and SOURCES[observed.refs.claim.call].cancels_schedule_skip
+    if status.observed_generation != machine.metadata.generation or cancelled_by_claim:
         return None
     if observed.released_at is not None:
         return skip_until(schedule, observed.released_at, now)

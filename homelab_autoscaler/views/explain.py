@@ -20,7 +20,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec
-from homelab_autoscaler.phase import Operation, matching_rule, next_event
+from homelab_autoscaler.phase import Operation, RuleName, matching_rule, next_event
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.models import Line
@@ -37,21 +37,21 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _USER_ACTIONS: Final = {
-    0: "homelab-autoscaler return {slot}, when the owner is done with the machine",
-    1: "homelab-autoscaler claim {slot}",
-    2: "homelab-autoscaler claim {slot}, to keep it on",
-    3: "homelab-autoscaler unclaim {slot}",
-    4: "homelab-autoscaler unclaim {slot}",
-    5: "homelab-autoscaler unclaim {slot}: the boot is reversed to its end",
-    6: "homelab-autoscaler unclaim {slot}",
-    7: "remove what makes the node unusable, or homelab-autoscaler unclaim {slot}",
-    8: "look at the machine and its node, or homelab-autoscaler unclaim {slot}",
-    9: "nothing: a withdrawn claim is not taken back; claim the slot again once it is off",
-    10: "nothing: it ends by itself once the machine is surely off",
-    11: "homelab-autoscaler claim {slot}, once it is off",
-    12: "homelab-autoscaler claim {slot}",
+    RuleName.RECLAIMED: "homelab-autoscaler return {slot}, when the owner is done with the machine",
+    RuleName.UNCLAIMED_OFF: "homelab-autoscaler claim {slot}",
+    RuleName.UNCLAIMED_ON: "homelab-autoscaler claim {slot}, to keep it on",
+    RuleName.PENDING_OFF: "homelab-autoscaler unclaim {slot}",
+    RuleName.PENDING_ON: "homelab-autoscaler unclaim {slot}",
+    RuleName.BOOTING: "homelab-autoscaler unclaim {slot}: the boot is reversed to its end",
+    RuleName.READY: "homelab-autoscaler unclaim {slot}",
+    RuleName.READY_UNUSABLE: "remove what makes the node unusable, or homelab-autoscaler unclaim {slot}",
+    RuleName.READY_OFF: "look at the machine and its node, or homelab-autoscaler unclaim {slot}",
+    RuleName.RELEASED_ON: "nothing: a withdrawn claim is not taken back; claim the slot again once it is off",
+    RuleName.RELEASED_OFF: "nothing: it ends by itself once the machine is surely off",
+    RuleName.ENDED_ON: "homelab-autoscaler claim {slot}, once it is off",
+    RuleName.ENDED_OFF: "homelab-autoscaler claim {slot}",
 }
-"""The suggested user action for each rule of the decision table, by rule number."""
+"""The suggested user action for each rule of the decision table."""
 
 
 def explain_slot(
@@ -95,7 +95,7 @@ def explain_slot(
     return [
         *(Line(*line) for line in lines),
         *_deadline_lines(snapshot, settings),
-        Line("you can", _suggested_action(snapshot, matched_rule.number, closure)),
+        Line("you can", _suggested_action(snapshot, matched_rule.name, closure)),
     ]
 
 
@@ -104,7 +104,7 @@ def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -
     slot = snapshot.slot
     suggested = re.findall(
         r"homelab-autoscaler \w+ [\w.-]+(?: --force)?",
-        _suggested_action(snapshot, matching_rule(snapshot.decision_input()).number, closure),
+        _suggested_action(snapshot, matching_rule(snapshot.decision_input()).name, closure),
     )
     verbs = (
         ("explain",)
@@ -115,12 +115,12 @@ def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -
     return tuple(f"{line} -n {slot.namespace}" for line in lines)
 
 
-def _suggested_action(snapshot: SlotSnapshot, rule_number: int, closure: ClosedSchedule | None) -> str:
+def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closure: ClosedSchedule | None) -> str:
     """Return what the user can do. A slot that is being deleted accepts no new claims."""
     if snapshot.slot.deleting:
         abandon_hint = f'annotate the slot with {names.ANNOTATION_ABANDON}="{snapshot.slot.uid}"'
         return f"wait: it goes when its machine is off; to let it go with the machine as it is, {abandon_hint}"
-    text, claim_command = _USER_ACTIONS[rule_number], "homelab-autoscaler claim {slot}"
+    text, claim_command = _USER_ACTIONS[rule_name], "homelab-autoscaler claim {slot}"
     if closure is not None and text.startswith(claim_command):
         forced_command = f"{claim_command} --force"
         text = "switch the schedule's killSwitch off" if closure.killed else text.replace(claim_command, forced_command)

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, SlotCondition, SlotPhase
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition, SlotPhase
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -168,13 +169,8 @@ def _describe_request(machine: MachineObjects) -> str:
 def _describe_requester(claim: NodeClaim | None) -> str:
     if claim is None:
         return "nobody any more"
-    expires_at = claim.spec.expires_at
-    return {
-        Call.INCREASE_SIZE: "the autoscaler",
-        Call.MANUAL: f"hand until {expires_at:%a %d %b %H:%M} UTC" if expires_at else "hand",
-        Call.SCHEDULE: "a schedule",
-        Call.ADOPT: "adoption (it was on)",
-    }[claim.spec.call]
+    description, expires_at = source_of(claim).description, claim.spec.expires_at
+    return f"{description} until {expires_at:%a %d %b %H:%M} UTC" if expires_at else description
 
 
 def _format_pod_count(count: int) -> str:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.webhook.rejection import reject
 
@@ -21,9 +22,6 @@ NO_DEADLINE_WARNING = (
     "spec.deadlineAt is not set: a boot that never starts holds its slot until the claim is deleted; "
     "12m10s after spec.requestedAt is what a boot can take"
 )
-
-
-_MANAGER_ONLY_CALLS: Final = frozenset({Call.ADOPT, Call.SCHEDULE})
 
 
 class ClaimValidator:
@@ -105,7 +103,7 @@ class ClaimValidator:
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
 
     def _validate_call(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
-        if claim.spec.call in _MANAGER_ONLY_CALLS and user != self._manager_user:
+        if source_of(claim).manager_only and user != self._manager_user:
             yield FieldCause(
                 "spec.call",
                 'Forbidden: "Adopt" and "Schedule" are for the manager alone: use "Manual"',

@@ -9,9 +9,10 @@ import typer
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time, parse_duration
-from homelab_api.v2alpha1 import Call, Group, NodeClaim, Reason
+from homelab_api.v2alpha1 import Group, NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.freeze import frozen_pool_warning
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
@@ -70,7 +71,7 @@ def claim(
             _update_expiry(client, existing, expires_at, clock.now())
             return
         request = ClaimRequest(
-            Call.MANUAL,
+            MANUAL,
             expires_at=expires_at,
             max_node_provision_time=get_max_provision_time(client, slot_object.group, pools_namespace),
             annotations=_outside_window_annotations(
@@ -123,9 +124,7 @@ def _describe_expiry(expires_at: datetime, now: datetime) -> str:
 def _find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
     """Return the manual claim that currently requests the slot's machine, or None."""
     claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-    return next(
-        (candidate for candidate in claims if candidate.wants_machine and candidate.spec.call is Call.MANUAL), None
-    )
+    return next((candidate for candidate in claims if candidate.wants_machine and source_of(candidate) is MANUAL), None)
 
 
 def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, now: datetime) -> None:

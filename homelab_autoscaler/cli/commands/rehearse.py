@@ -17,10 +17,11 @@ import typer
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
-from homelab_api.v2alpha1 import Call, ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.availability import AvailabilityInput
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import MANUAL, SOURCES
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.claim import get_max_provision_time
 from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
@@ -150,7 +151,7 @@ class PowerCycleRunner:
 
     def _create_claim(self) -> NodeClaim:
         request = ClaimRequest(
-            Call.MANUAL,
+            MANUAL,
             expires_at=self._deadline,
             max_node_provision_time=get_max_provision_time(self._client, self._slot.group, self._slot.namespace),
         )
@@ -254,7 +255,7 @@ def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
         claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims
     )
     return booted_by_current_claim or (
-        last_claim is not None and last_claim.reached_ready and last_claim.call is not Call.ADOPT
+        last_claim is not None and last_claim.reached_ready and not SOURCES[last_claim.call].machine_already_running
     )
 
 

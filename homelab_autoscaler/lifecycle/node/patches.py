@@ -12,8 +12,8 @@ from homelab_api import names
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CoreNode, Taint
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import is_cordoned_by_operator
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
 
@@ -59,7 +59,7 @@ def should_disable_scale_down(claim: NodeClaim | None, *, scheduled: bool) -> bo
         claim: The slot's active claim.
         scheduled: Whether a schedule currently wants the machine on, regardless of who created the claim.
     """
-    return scheduled or (claim is not None and claim.spec.call in {Call.MANUAL, Call.SCHEDULE})
+    return scheduled or (claim is not None and source_of(claim).protects_from_scale_down)
 
 
 def scale_down_patch(node: CoreNode, *, disable: bool) -> JsonObject:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_autoscaler.phase import matching_rule
+from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, StrategicMergePatch
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 SUSPENDED: Final = "Suspended"
 """The condition type on the Kubernetes Node."""
-_OFF_AND_IDLE_RULES: Final = frozenset({1, 10, 12})
+_OFF_AND_IDLE_RULES: Final = frozenset({RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF})
 """The decision table rules in which the machine is off and not requested."""
 
 
@@ -63,5 +63,5 @@ class SuspendedConditionWriter:
         if was_suspended:
             return not snapshot.is_kubelet_running
         inputs = snapshot.decision_input()
-        off_and_idle = matching_rule(inputs).number in _OFF_AND_IDLE_RULES and inputs.off_confirmed
+        off_and_idle = matching_rule(inputs).name in _OFF_AND_IDLE_RULES and inputs.off_confirmed
         return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off

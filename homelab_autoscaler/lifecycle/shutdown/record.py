@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -22,6 +23,35 @@ if TYPE_CHECKING:
 _TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "leftSince")
 
 
+class ShutdownPhase(Enum):
+    """Whether a shutdown is running."""
+
+    IDLE = auto()
+    """No shutdown has started, or the last one ended or was aborted."""
+    IN_PROGRESS = auto()
+    """A shutdown has started and its end is not recorded yet."""
+
+
+class ShutdownOutcome(Enum):
+    """What is known about the power command of the last finished Job."""
+
+    MAY_HAVE_RUN = auto()
+    """Nothing rules out that the command was sent. This is also the value before any Job has finished."""
+    NEVER_RAN = auto()
+    """The Job sent no command and did not try to reach the machine."""
+    UNREACHABLE = auto()
+    """The power driver got no response and sent no command. This counts as having tried the machine."""
+    UNREACHABLE_MAY_HAVE_RUN = auto()
+    """The power driver got no response in every observed pod, but a command cannot be ruled out."""
+
+    @classmethod
+    def of(cls, *, never_ran: bool, unreachable: bool) -> ShutdownOutcome:
+        """Return the outcome for what was observed about a Job."""
+        if unreachable:
+            return cls.UNREACHABLE if never_ran else cls.UNREACHABLE_MAY_HAVE_RUN
+        return cls.NEVER_RAN if never_ran else cls.MAY_HAVE_RUN
+
+
 @dataclass(frozen=True, slots=True)
 class ShutdownRecord:
     """The parsed annotation. Methods that change it return a copy.
@@ -33,12 +63,10 @@ class ShutdownRecord:
         job_name: The Job for the current sequence number.
         claim_uid: The claim that requested it, or "" if there is none. A sequence number is never reused for another
             requester.
-        in_progress: Whether that shutdown is still running. Records from older versions count as finished.
+        phase: Whether that shutdown is still running. Records from older versions count as finished.
         ended_at: When the Job ended or was found missing. None while in progress.
         lost_reason: Why the Job's result is unknown, or "" if it is known.
-        never_ran: The requester's last finished Job sent no power command.
-        unreachable: That Job's power driver got no response. Unlike other Jobs that sent nothing, it counts as having
-            tried the machine.
+        outcome: The outcome of the requester's last finished Job.
         last_error: Why the last Job failed, from the power driver or else from the pod's status.
         counted_job: The Job that the latest of `attempts` was counted for. This proves that it existed.
         drain_started_at: When the requester's drain began. The timeout counts from here, regardless of restarts and
@@ -52,16 +80,30 @@ class ShutdownRecord:
     last_attempt_at: datetime | None = None
     job_name: str = ""
     claim_uid: str = ""
-    in_progress: bool = False
+    phase: ShutdownPhase = ShutdownPhase.IDLE
     ended_at: datetime | None = None
     lost_reason: str = ""
-    never_ran: bool = False
-    unreachable: bool = False
+    outcome: ShutdownOutcome = ShutdownOutcome.MAY_HAVE_RUN
     last_error: str = ""
     counted_job: str = ""
     drain_started_at: datetime | None = None
     drain_timeout: timedelta | None = None
     detach_started_at: datetime | None = None
+
+    @property
+    def in_progress(self) -> bool:
+        """Whether a shutdown is running."""
+        return self.phase is ShutdownPhase.IN_PROGRESS
+
+    @property
+    def never_ran(self) -> bool:
+        """Whether the requester's last finished Job certainly sent no power command."""
+        return self.outcome in {ShutdownOutcome.NEVER_RAN, ShutdownOutcome.UNREACHABLE}
+
+    @property
+    def unreachable(self) -> bool:
+        """Whether the power driver of the requester's last finished Job got no response."""
+        return self.outcome in {ShutdownOutcome.UNREACHABLE, ShutdownOutcome.UNREACHABLE_MAY_HAVE_RUN}
 
     @classmethod
     def read(cls, slot: Node) -> ShutdownRecord:
@@ -97,11 +139,10 @@ class ShutdownRecord:
             last_attempt_at=times["lastAttemptAt"],
             job_name=job_name,
             claim_uid=claim_uid,
-            in_progress=body.get("open") is True,
+            phase=ShutdownPhase.IN_PROGRESS if body.get("open") is True else ShutdownPhase.IDLE,
             ended_at=times["endedAt"],
             lost_reason=lost_reason,
-            never_ran=body.get("idle") is True,
-            unreachable=body.get("nobody") is True,
+            outcome=ShutdownOutcome.of(never_ran=body.get("idle") is True, unreachable=body.get("nobody") is True),
             last_error=last_error,
             counted_job=counted_job,
             drain_started_at=times["drainSince"],
@@ -140,15 +181,14 @@ class ShutdownRecord:
             start_times=recent,
             job_name=job_name,
             claim_uid=claim_uid,
-            in_progress=True,
+            phase=ShutdownPhase.IN_PROGRESS,
             ended_at=None,
             lost_reason="",
         )
         same_requester = self.claim_uid == claim_uid  # The last result is kept until this requester's next Job ends.
         with_last_result = replace(
             record,
-            never_ran=self.never_ran and same_requester,
-            unreachable=self.unreachable and same_requester,
+            outcome=self.outcome if same_requester else ShutdownOutcome.MAY_HAVE_RUN,
             last_error=self.last_error if same_requester else "",
         )
         return replace(with_last_result, drain_started_at=None, drain_timeout=None, detach_started_at=None)
@@ -176,12 +216,13 @@ class ShutdownRecord:
         was delivered.
         """
         start_times = self.start_times[:-1] if unreachable else self.start_times
-        record = replace(self, in_progress=False, ended_at=at, lost_reason=lost_reason, start_times=start_times)
-        return replace(record, never_ran=never_ran, unreachable=unreachable, last_error=last_error)
+        record = replace(self, phase=ShutdownPhase.IDLE, ended_at=at, lost_reason=lost_reason, start_times=start_times)
+        outcome = ShutdownOutcome.of(never_ran=never_ran, unreachable=unreachable)
+        return replace(record, outcome=outcome, last_error=last_error)
 
     def aborted(self) -> ShutdownRecord:
         """End the shutdown without a power command having been sent."""
-        return replace(self, in_progress=False)
+        return replace(self, phase=ShutdownPhase.IDLE)
 
     def with_detach_start(self, since: datetime) -> ShutdownRecord:
         """Set the start of the wait for volumes to detach."""
@@ -217,7 +258,7 @@ class ShutdownRecord:
             drain_started_at=None,
             drain_timeout=None,
             detach_started_at=None,
-            in_progress=False,
+            phase=ShutdownPhase.IDLE,
         )
 
     def with_attempts_reset(self) -> ShutdownRecord:

@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, PowerState, Reason
+from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.provider.state.ranking import available_again_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
@@ -276,7 +277,7 @@ def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
     """
     if claim.phase is ClaimPhase.READY:
         return True
-    is_waiting = claim.phase in {None, ClaimPhase.PENDING} and claim.spec.call is not Call.ADOPT
+    is_waiting = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
     return is_registered_since_claim(claim, node) if is_waiting else has_own_node(claim, node)
 
 

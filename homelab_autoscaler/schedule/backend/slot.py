@@ -22,10 +22,11 @@ from homelab_api.fivespot.v1alpha1 import (
     ObjectRef,
 )
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
+from homelab_api.v2alpha1 import ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.attempts import exhausted_until
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
@@ -160,7 +161,7 @@ class SlotBackend:
             text = f"boots of schedules begin one after the other: its turn is at {format_time(start_at)}"
             return _waiting(MachineReason.SLOT_BUSY, text, start_at)
         request = ClaimRequest(
-            call=Call.SCHEDULE,
+            source=SCHEDULE,
             max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
             annotations={ANNOTATION_MACHINE_UID: machine.uid},
         )
@@ -395,9 +396,8 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
     elif last is not None and last.uid == claim_ref.uid:
         reason, was_ready, ended_at = last.reason, last.reached_ready, last.withdrawn_at or last.finished_at
     else:
-        # The claim was deleted before its startup began and left no record. Only users delete Schedule and Manual
-        # claims that early.
-        return now if claim_ref.call in {Call.SCHEDULE, Call.MANUAL} else None
+        # The claim was deleted before its startup began and left no record.
+        return now if SOURCES[claim_ref.call].early_deletion_is_deliberate else None
     deliberate = reason in _USER_RELEASE_REASONS or (was_ready and reason in _AUTOSCALER_RELEASE_REASONS)
     return ended_at if deliberate else None
 
@@ -405,7 +405,7 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
 def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
     """Return a waiting result while a schedule's failed startup is in exponential backoff, otherwise None."""
     last = slot.status.last_claim
-    if last is None or last.call is not Call.SCHEDULE or last.phase is not ClaimPhase.FAILED or not last.finished_at:
+    if last is None or last.call is not SCHEDULE.call or last.phase is not ClaimPhase.FAILED or not last.finished_at:
         return None
     if last.reason is Reason.EMERGENCY_RECLAIM:
         return None  # A reclaim is not a startup failure.

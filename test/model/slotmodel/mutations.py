@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup import launch
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
 from homelab_autoscaler.lifecycle.startup.launch import Startup
-from homelab_autoscaler.phase import matching_rule
+from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.schedule import grace, table
 from homelab_autoscaler.schedule import snapshot as situation
 from homelab_autoscaler.schedule.backend import slot as slot_backend
@@ -273,7 +273,11 @@ MUTATIONS = {
         "a machine that is on",
     ),
     "off has to be confirmed": Mutation(
-        _override(claim_controller, "may_release", lambda value: matching_rule(value).number in (10, 12)),
+        _override(
+            claim_controller,
+            "may_release",
+            lambda value: matching_rule(value).name in {RuleName.RELEASED_OFF, RuleName.ENDED_OFF},
+        ),
         FALSE_SHUTDOWN,
         0,
         1,

@@ -15,6 +15,7 @@ from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo, format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.runtime import Client, ConflictError, MergePatch, NotFoundError, SystemClock, load_config
 
 if TYPE_CHECKING:
@@ -97,7 +98,7 @@ class PoolClient:
     def claim(self, slot: str, call: Call = Call.INCREASE_SIZE) -> NodeClaim:
         factory = ClaimFactory(self.client, self.clock, self.settings)
         slot_object = self.client.get(Node, slot, self.namespace)
-        return factory.create(slot_object, ClaimRequest(call=call), read_at=self.clock.monotonic())
+        return factory.create(slot_object, ClaimRequest(SOURCES[call]), read_at=self.clock.monotonic())
 
     def create_manual_claim(self, slot: str, name: str, **metadata) -> NodeClaim:
         """Create a claim as a user would: with a chosen name and no labels or owner."""

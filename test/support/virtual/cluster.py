@@ -20,6 +20,7 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.setup import ControllerOptions
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.errors import CallError
@@ -439,7 +440,7 @@ class VirtualCluster:
         clock = self.operator.clock if self.operator else self.clock
         factory = ClaimFactory(self.client, clock, self.settings)
         slot_object = self.client.get(Node, slot, NAMESPACE)
-        return factory.create(slot_object, ClaimRequest(call=call, **request), read_at=clock.monotonic())
+        return factory.create(slot_object, ClaimRequest(SOURCES[call], **request), read_at=clock.monotonic())
 
     def create_manual_claim(self, name: str, slot: str = "m", **spec: Any) -> NodeClaim:
         """Create a claim as a user would with kubectl."""

@@ -7,6 +7,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotGoneError, SlotTakenError
 from homelab_autoscaler.claim.names import claim_name
+from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL
 from homelab_autoscaler.runtime.errors import (
     ConflictError,
     ForbiddenError,
@@ -16,7 +17,7 @@ from homelab_autoscaler.runtime.errors import (
     UnavailableError,
 )
 
-MANUAL_REQUEST = ClaimRequest(Call.MANUAL)
+MANUAL_REQUEST = ClaimRequest(MANUAL)
 LOST_REPLIES = [
     TransportError("reset"),
     InternalServerError("boom", status=500),
@@ -44,7 +45,7 @@ def add_claim(store, claim_of, slot, **options):
 
 @pytest.mark.requirement("CLAIM-127", "STATE-151")
 def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, settings, slot):
-    claim = factory.create(slot, ClaimRequest(Call.INCREASE_SIZE, timedelta(minutes=20)), read_at=clock.monotonic())
+    claim = factory.create(slot, ClaimRequest(AUTOSCALER, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
     assert claim.metadata.labels == {names.LABEL_GROUP: "lab", names.LABEL_NODE: "w1"}
     assert [(owner.kind, owner.uid) for owner in claim.metadata.owner_references] == [("Node", slot.uid)]
@@ -58,7 +59,7 @@ def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, 
 
 @pytest.mark.requirement("CLAIM-110", "STATE-80")
 def test_deadline_is_at_least_boot_budget(factory, clock, settings, slot):
-    claim = factory.create(slot, ClaimRequest(Call.MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
+    claim = factory.create(slot, ClaimRequest(MANUAL, timedelta(minutes=1)), read_at=clock.monotonic())
     assert claim.spec.deadline_at == clock.now() + timedelta(seconds=settings.boot_budget)
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, invalid_abandon_condition, shutdown_sequence
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
 
@@ -177,7 +177,7 @@ def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snaps
         counted_job="worker-01-shutdown-3",
         job_name="worker-01-shutdown-5",
         claim_uid="uid-c",
-        in_progress=True,
+        phase=ShutdownPhase.IN_PROGRESS,
     )
 
 

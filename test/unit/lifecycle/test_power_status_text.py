@@ -11,7 +11,7 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownOutcome, ShutdownRecord
 from homelab_autoscaler.phase.decision_table import RULES
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
@@ -171,9 +171,9 @@ def test_kubelet_reason_and_message_are_truncated(make):
 
 def test_unconfirmed_shutdown_names_the_cause():
     assert wording.describe_unconfirmed_shutdown(ShutdownRecord()).startswith("every shutdown Job failed: ")
-    assert wording.describe_unconfirmed_shutdown(ShutdownRecord(unreachable=True, last_error="ssh")).startswith(
-        "its shutdown Job found nobody (ssh): "
-    )
+    assert wording.describe_unconfirmed_shutdown(
+        ShutdownRecord(outcome=ShutdownOutcome.UNREACHABLE, last_error="ssh")
+    ).startswith("its shutdown Job found nobody (ssh): ")
 
 
 @pytest.mark.parametrize(("kind", "status"), [("PowerUnknown", "False"), ("Usable", "True")])

@@ -15,7 +15,15 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
-from homelab_autoscaler.phase import MachineState, Operation, can_finalize_claim, matching_rule, next_event, state
+from homelab_autoscaler.phase import (
+    MachineState,
+    Operation,
+    RuleName,
+    can_finalize_claim,
+    matching_rule,
+    next_event,
+    state,
+)
 
 
 def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
@@ -165,7 +173,7 @@ def test_two_active_claims_trigger_no_operation_and_no_monitor(make):
 def test_reclaimed_slot_triggers_no_operation(make):
     for claim in (make.claim(phase="pending"), make.claim(phase="ready", marked=True, committed=True)):
         snapshot = make.snapshot(claim, node=make.node(), reclaim=make.reclaim())
-        assert matching_rule(snapshot.decision_input()).number == 0
+        assert matching_rule(snapshot.decision_input()).name is RuleName.RECLAIMED
         assert next_event(snapshot.decision_input()) is None
         assert not needs_monitor(snapshot)
 

@@ -12,9 +12,9 @@ from homelab_autoscaler.phase import (
     Input,
     MachineState,
     Operation,
+    RuleName,
     can_finalize_claim,
     derive,
-    is_free,
     matching_rule,
     next_event,
     state,
@@ -89,11 +89,10 @@ def test_reclaimed_machine_gets_no_operation_regardless_of_claim(claim, power, m
     value = Input(
         reclaimed=True, claim=claim, power=power, usable=power is ON, shutdown_pending=True, kubelet_alive=True
     )
-    assert matching_rule(value).number == 0
+    assert matching_rule(value).name is RuleName.RECLAIMED
     assert derive(value) is SlotPhase.RECLAIMED
     assert state(value) is machine
     assert next_event(value) is None
-    assert not is_free(value)
 
 
 @pytest.mark.requirement("CLAIM-56", "STATE-58")
@@ -123,16 +122,14 @@ def test_pending_shutdown_makes_off_machine_count_as_on(claim):
     assert derive(value) is SlotPhase.DRAINING
     assert state(value) is S.READY
     assert next_event(value) is STOP
-    assert not is_free(value)
     assert not can_finalize_claim(value)
     assert state(Input(claim=claim, power=OFF, shutdown_pending=True, shutdown_in_flight=True)) is S.SHUTTINGDOWN
 
 
 def test_pending_shutdown_on_slot_counts_without_claim():
     value = Input(claim=None, power=OFF, shutdown_pending=True)
-    assert matching_rule(value).number == 2
+    assert matching_rule(value).name is RuleName.UNCLAIMED_ON
     assert next_event(value) is STOP
-    assert not is_free(value)
 
 
 @pytest.mark.requirement("CLAIM-60")
@@ -141,7 +138,6 @@ def test_kubelet_heartbeat_makes_off_machine_count_as_on(claim):
     value = Input(claim=claim, power=OFF, kubelet_alive=True)
     assert derive(value) is SlotPhase.DRAINING
     assert next_event(value) is STOP
-    assert not is_free(value)
     assert not can_finalize_claim(value)
 
 
@@ -159,19 +155,6 @@ def test_claim_is_released_only_when_power_off_is_confirmed(claim):
     assert can_finalize_claim(Input(claim=claim, power=OFF, off_confirmed=True))
     assert not can_finalize_claim(Input(claim=claim, power=ON, off_confirmed=True))
     assert not can_finalize_claim(Input(claim=claim, power=OFF, off_confirmed=True, shutdown_pending=True))
-
-
-@pytest.mark.requirement("STATE-30")
-@pytest.mark.parametrize("claim", [None, *ENDED])
-def test_slot_without_active_claim_is_free_only_when_off(claim):
-    assert is_free(Input(claim=claim, power=OFF))
-    assert not is_free(Input(claim=claim, power=ON))
-
-
-@pytest.mark.requirement("STATE-59")
-@pytest.mark.parametrize("claim", [PENDING, BOOTING, READY, *DELETING])
-def test_slot_with_active_claim_is_not_free(claim):
-    assert not is_free(Input(claim=claim, power=OFF, off_confirmed=True))
 
 
 CLAIMS = [
@@ -271,15 +254,15 @@ def test_claim_name_and_uid_do_not_affect_decision():
             )
 
 
-def test_free_slot_is_off_and_has_no_operation():
+def test_slot_that_reports_off_has_no_operation():
     for value in EVERY_INPUT:
-        if is_free(value):
+        if derive(value) is SlotPhase.OFF:
             assert next_event(value) is None
-            assert derive(value) is SlotPhase.OFF
 
 
 def test_rules_are_numbered_consecutively():
     assert [entry.number for entry in RULES] == list(range(13))
+    assert [entry.name for entry in RULES] == list(RuleName)
 
 
 def test_every_claim_kind_has_rules():

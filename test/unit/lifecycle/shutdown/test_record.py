@@ -5,7 +5,12 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord, next_attempt_or_retry_at
+from homelab_autoscaler.lifecycle.shutdown.record import (
+    ShutdownOutcome,
+    ShutdownPhase,
+    ShutdownRecord,
+    next_attempt_or_retry_at,
+)
 from homelab_autoscaler.settings import Settings
 
 SETTINGS = Settings()
@@ -45,7 +50,9 @@ def test_shutdowns_outside_window_are_dropped(make):
 
 def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     record = ShutdownRecord().started(make.now, HOUR, "j", "").with_attempt(make.now, 3)
-    assert record.with_attempts_reset() == ShutdownRecord(start_times=(make.now,), job_name="j", in_progress=True)
+    assert record.with_attempts_reset() == ShutdownRecord(
+        start_times=(make.now,), job_name="j", phase=ShutdownPhase.IN_PROGRESS
+    )
 
 
 @pytest.mark.parametrize(
@@ -114,7 +121,7 @@ def test_every_field_is_stored_under_its_name_and_empty_fields_are_left_out():
 
 @pytest.mark.parametrize(("asker", "kept"), [("uid-c", (True, True, "no route")), ("other", (False, False, ""))])
 def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, asker, kept):
-    record = ShutdownRecord(claim_uid="uid-c", never_ran=True, unreachable=True, last_error="no route").started(
+    record = ShutdownRecord(claim_uid="uid-c", outcome=ShutdownOutcome.UNREACHABLE, last_error="no route").started(
         make.now, HOUR, "j", asker
     )
     assert (record.never_ran, record.unreachable, record.last_error) == kept
@@ -122,22 +129,33 @@ def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, asker, kep
 
 @pytest.mark.parametrize("nobody", [False, True])
 def test_job_that_reached_no_machine_is_not_counted_as_shutdown(make, nobody):
-    record = ShutdownRecord(start_times=(make.at(-20), make.at(-10)), in_progress=True).ended(
+    record = ShutdownRecord(start_times=(make.at(-20), make.at(-10)), phase=ShutdownPhase.IN_PROGRESS).ended(
         make.now, unreachable=nobody
     )
     releases = (make.at(-20),) if nobody else (make.at(-20), make.at(-10))
-    assert record == ShutdownRecord(start_times=releases, ended_at=make.now, unreachable=nobody)
+    outcome = ShutdownOutcome.UNREACHABLE_MAY_HAVE_RUN if nobody else ShutdownOutcome.MAY_HAVE_RUN
+    assert record == ShutdownRecord(start_times=releases, ended_at=make.now, outcome=outcome)
+
+
+@pytest.mark.parametrize("flags", [{}, {"idle": True}, {"nobody": True}, {"idle": True, "nobody": True}])
+def test_every_outcome_is_written_as_it_was_read(flags):
+    body = {"releases": [], **flags}
+    assert json.loads(ShutdownRecord.parse(json.dumps(body)).serialize()) == body
 
 
 @pytest.mark.parametrize(("before", "after"), [(0, 0), (1, 0), (3, 2)])
 def test_job_that_never_ran_is_not_counted(make, before, after):
     releases = (make.at(-20), make.at(-10))
-    record = ShutdownRecord(start_times=releases, job_name="j", in_progress=True).with_attempt(make.now, before)
+    record = ShutdownRecord(start_times=releases, job_name="j", phase=ShutdownPhase.IN_PROGRESS).with_attempt(
+        make.now, before
+    )
     left = ShutdownRecord(attempts=after, last_attempt_at=make.now if after else None)
-    assert record.without_attempt() == replace(left, start_times=releases, job_name="j", in_progress=True)
+    assert record.without_attempt() == replace(
+        left, start_times=releases, job_name="j", phase=ShutdownPhase.IN_PROGRESS
+    )
     assert record.rolled_back("j") == replace(left, start_times=(make.at(-20),))
     assert record.rolled_back("other") == record
-    assert record.aborted() == replace(record, in_progress=False)
+    assert record.aborted() == replace(record, phase=ShutdownPhase.IDLE)
 
 
 @pytest.mark.parametrize(("job", "counted"), [("j", "earlier"), ("", "")])
