@@ -26,12 +26,33 @@ class MachineState(StrEnum):
     SHUTTINGDOWN = "shuttingdown"
 
 
+
+
+class RuleName(StrEnum):
+    """The name of a rule. Code refers to rules by name, never by number."""
+
+    RECLAIMED = "Reclaimed"
+    UNCLAIMED_OFF = "UnclaimedOff"
+    UNCLAIMED_ON = "UnclaimedOn"
+    PENDING_OFF = "PendingOff"
+    PENDING_ON = "PendingOn"
+    BOOTING = "Booting"
+    READY = "Ready"
+    READY_UNUSABLE = "ReadyUnusable"
+    READY_OFF = "ReadyOff"
+    RELEASED_ON = "ReleasedOn"
+    RELEASED_OFF = "ReleasedOff"
+    ENDED_ON = "EndedOn"
+    ENDED_OFF = "EndedOff"
+
+
 @dataclass(frozen=True, slots=True)
 class Rule:
     """One rule of the decision table.
 
     Attributes:
-        number: The rule's number in the documentation.
+        number: The rule's number, used only for display.
+        name: The name by which code refers to the rule.
         reclaimed: The rule matches reclaimed machines.
         claim_kinds: The kinds of owning claim that the rule matches.
         power: The power state that the rule matches. None matches both.
@@ -47,6 +68,7 @@ class Rule:
     """
 
     number: int
+    name: RuleName
     reclaimed: bool
     claim_kinds: frozenset[ClaimKind]
     power: PowerState | None
@@ -73,6 +95,7 @@ class Rule:
 
 def _rule(  # noqa: PLR0917 - positional arguments keep the table readable
     number: int,
+    name: RuleName,
     claims: ClaimKind | frozenset[ClaimKind],
     power: PowerState | None,
     slot_phase: SlotPhase,
@@ -88,6 +111,7 @@ def _rule(  # noqa: PLR0917 - positional arguments keep the table readable
     kinds = claims if isinstance(claims, frozenset) else frozenset({claims})
     return Rule(
         number=number,
+        name=name,
         reclaimed=reclaimed,
         claim_kinds=kinds,
         power=power,
@@ -109,6 +133,7 @@ _S = MachineState
 RULES: Final[tuple[Rule, ...]] = (
     _rule(
         0,
+        RuleName.RECLAIMED,
         frozenset(ClaimKind),
         None,
         SlotPhase.RECLAIMED,
@@ -120,6 +145,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         1,
+        RuleName.UNCLAIMED_OFF,
         ClaimKind.NONE,
         _OFF,
         SlotPhase.OFF,
@@ -129,6 +155,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         2,
+        RuleName.UNCLAIMED_ON,
         ClaimKind.NONE,
         _ON,
         SlotPhase.DRAINING,
@@ -139,6 +166,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         3,
+        RuleName.PENDING_OFF,
         ClaimKind.PENDING,
         _OFF,
         SlotPhase.PENDING,
@@ -149,6 +177,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         4,
+        RuleName.PENDING_ON,
         ClaimKind.PENDING,
         _ON,
         SlotPhase.BOOTING,
@@ -158,6 +187,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         5,
+        RuleName.BOOTING,
         ClaimKind.BOOTING,
         None,
         SlotPhase.BOOTING,
@@ -167,6 +197,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         6,
+        RuleName.READY,
         ClaimKind.READY,
         _ON,
         SlotPhase.READY,
@@ -177,6 +208,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         7,
+        RuleName.READY_UNUSABLE,
         ClaimKind.READY,
         _ON,
         SlotPhase.BOOTING,
@@ -187,6 +219,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         8,
+        RuleName.READY_OFF,
         ClaimKind.READY,
         _OFF,
         SlotPhase.BOOTING,
@@ -196,6 +229,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         9,
+        RuleName.RELEASED_ON,
         ClaimKind.DELETING,
         _ON,
         SlotPhase.DRAINING,
@@ -206,6 +240,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         10,
+        RuleName.RELEASED_OFF,
         ClaimKind.DELETING,
         _OFF,
         SlotPhase.OFF,
@@ -215,6 +250,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         11,
+        RuleName.ENDED_ON,
         ClaimKind.TERMINAL,
         _ON,
         SlotPhase.DRAINING,
@@ -225,6 +261,7 @@ RULES: Final[tuple[Rule, ...]] = (
     ),
     _rule(
         12,
+        RuleName.ENDED_OFF,
         ClaimKind.TERMINAL,
         _OFF,
         SlotPhase.OFF,
@@ -277,21 +314,9 @@ def next_event(inputs: Input) -> Operation | None:
     return matching_rule(inputs).operation
 
 
-def is_free(inputs: Input) -> bool:
-    """Return whether the machine counts as off, is not reclaimed and has no active claim.
-
-    This is not enough to claim the slot. See `claim.availability` for the other requirements.
-    """
-    return (
-        derive(inputs) is SlotPhase.OFF
-        and inputs.claim_kind is not ClaimKind.DELETING
-        and not inputs.has_duplicate_claims
-    )
-
-
 def can_finalize_claim(inputs: Input) -> bool:
     """Return whether a deleted or finished claim may drop its finalizer because the machine is off.
 
     The machine must be confirmed off. A node that is merely not Ready proves nothing.
     """
-    return matching_rule(inputs).number in (10, 12) and inputs.off_confirmed
+    return matching_rule(inputs).name in {RuleName.RELEASED_OFF, RuleName.ENDED_OFF} and inputs.off_confirmed
