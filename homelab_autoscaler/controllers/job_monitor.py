@@ -11,16 +11,23 @@ docs/design/state-machine.md.
 from __future__ import annotations
 
 import threading
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.runtime import Request, Result
+from homelab_autoscaler.lifecycle.monitor import monitor_operation
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime.queue import ExponentialLimiter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from datetime import datetime
 
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.runtime import Clock
 
 T = TypeVar("T", bound=KubeObject)

@@ -12,8 +12,8 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects

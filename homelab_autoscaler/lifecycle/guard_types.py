@@ -2,7 +2,28 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import Enum, auto
 from typing import TYPE_CHECKING
+
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_api.core import Job
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.lock import LockHeldError
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
+    from homelab_autoscaler.phase import Operation
+    from homelab_autoscaler.settings import Settings
 
 
 class Effect(Enum):

@@ -9,8 +9,26 @@ test/faults/slots/test_guards.py. A guard must not write anything. See docs/desi
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
 
+from homelab_api.control_plane import control_plane_marker
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.attempts import next_attempt
+from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
+from homelab_autoscaler.claim.sources import SCHEDULE, source_of
+from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.phase import Operation, next_event
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 Guard = Callable[[GuardInput], Blocked | None]
 

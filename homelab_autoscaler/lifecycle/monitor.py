@@ -8,6 +8,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_autoscaler import phase
+from homelab_autoscaler.lifecycle.fsm import end_operation
+from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
+from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.transition import OperationEnd
+from homelab_autoscaler.phase import MachineState, has_duplicate_claims
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
 
 def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime | None:
     """Check the slot's operation once. Return when to requeue, or None if there is nothing left to monitor."""
@@ -24,7 +38,9 @@ def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime
             return None
 
 
-def end_or_requeue(deps: Dependencies, snapshot: SlotSnapshot, result: OperationEnd | datetime | None) -> datetime | None:
+def end_or_requeue(
+    deps: Dependencies, snapshot: SlotSnapshot, result: OperationEnd | datetime | None
+) -> datetime | None:
     """Trigger the event if a check found that the operation has ended. Otherwise return its requeue time."""
     if not isinstance(result, OperationEnd):
         return result
@@ -43,5 +59,3 @@ def needs_monitor(snapshot: SlotSnapshot) -> bool:
         return False
     is_starting = snapshot.power is PowerState.ON or snapshot.unrecorded_startup_job is not None
     return claim.phase is ClaimPhase.BOOTING or (claim.phase is ClaimPhase.PENDING and is_starting)
-
-

@@ -15,6 +15,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
@@ -22,6 +23,7 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.phase import (
     ClaimInput,
     Input,
+    Operation,
     find_owning_claim,
     has_duplicate_claims,
     observed_power,

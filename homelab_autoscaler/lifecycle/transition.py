@@ -2,7 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cached_property
 from typing import TYPE_CHECKING
+
+from homelab_autoscaler.lifecycle.guard_types import Blocked, GuardInput, RunningOperatorState
+from homelab_autoscaler.lifecycle.guards import first_blocker
+from homelab_autoscaler.phase import next_event
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode, Job
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.startup.takeover import InheritedStartup
 
 
 class EndEvent(StrEnum):

@@ -26,8 +26,6 @@ class MachineState(StrEnum):
     SHUTTINGDOWN = "shuttingdown"
 
 
-
-
 class RuleName(StrEnum):
     """The name of a rule. Code refers to rules by name, never by number."""
 

@@ -17,6 +17,8 @@ from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeReclaim, 
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.controllers.slot import conditions as slot_checks
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards import first_blocker
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec

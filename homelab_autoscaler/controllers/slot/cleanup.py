@@ -2,7 +2,28 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_autoscaler.controllers.slot import pending_shutdown
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart_if
+from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.jobs import tampering
+from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
+from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.identity import identity_annotations
+from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.power_status.probes import probe_power
+from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.phase import RuleName, matching_rule
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
 def sync_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -92,7 +113,10 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     hung does not register again, so the machine would keep running unnoticed.
     """
     inputs, result = snapshot.decision_input(), CONTINUE
-    if snapshot.power is PowerState.ON or matching_rule(inputs).name not in {RuleName.UNCLAIMED_OFF, RuleName.ENDED_OFF}:
+    if snapshot.power is PowerState.ON or matching_rule(inputs).name not in {
+        RuleName.UNCLAIMED_OFF,
+        RuleName.ENDED_OFF,
+    }:
         return result
     if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
         result = StepResult(snapshot.now + timedelta(seconds=deps.settings.lease_silence))
@@ -115,8 +139,4 @@ def _is_drain_obsolete(snapshot: SlotSnapshot) -> bool:
     While a shutdown Job runs, and shortly afterwards, the machine may be powering off and the claim must wait.
     """
     is_requested = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
-    return (
-        is_requested and snapshot.settle_until() is None and not snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-    )
-
-
+    return is_requested and snapshot.settle_until() is None and not snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)

@@ -8,8 +8,24 @@ A reconcile never waits. Slow work continues after a requeue or in the Job monit
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, TypeAlias
 
+from homelab_api.core import CoreNode, Job
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, progress, status
+from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.lifecycle.api_denials import SlotKey, is_persistent_error
+from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.node.sleep import update_suspended_condition
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.controllers.job_monitor import JobMonitorReconciler
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult]"
 

@@ -5,7 +5,25 @@ The prediction uses the same decision table and the same guards as a real run.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
+
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.controllers.slot.status import publish_if_changed
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.transition import TransitionContext
+from homelab_autoscaler.phase import Operation, RuleName, matching_rule, next_event
+from homelab_autoscaler.slot.freeze import FreezeCause
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
 def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -14,7 +32,9 @@ def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
     action, recheck_at = _describe_action(deps, replace(snapshot, dry_run=False))
     if not action:
         return CONTINUE
-    planned = new_condition(SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {snapshot.freeze.message}")
+    planned = new_condition(
+        SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {snapshot.freeze.message}"
+    )
     publish_if_changed(deps, snapshot, planned, events.WOULD_SWITCH, "Normal")
     return StepResult(recheck_at, (planned,))
 
@@ -54,5 +74,3 @@ def _shutdown_reason(snapshot: SlotSnapshot) -> str:
     if snapshot.owning_claim is None:
         return "no claim names its slot"
     return f"claim {snapshot.owning_claim.name} {'is withdrawn' if snapshot.owning_claim.active else 'has ended'}"
-
-

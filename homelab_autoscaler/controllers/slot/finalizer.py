@@ -21,12 +21,9 @@ from homelab_autoscaler.runtime import ConflictError, NotFoundError, Result
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import CachedSnapshotReader
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder, Request
-    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.runtime import Request
 
 log = structlog.get_logger(__name__)
 
@@ -50,9 +47,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot, node_slots: Iterable[No
     if has_claims or snapshot.unfinished_jobs():
         return False
     may_be_running = (
-        inputs.counts_as_on
-        or slot.spec.unsupported_reason
-        or (snapshot.node is not None and not inputs.off_confirmed)
+        inputs.counts_as_on or slot.spec.unsupported_reason or (snapshot.node is not None and not inputs.off_confirmed)
     )
     if may_be_running and not snapshot.namespace_conflict and conditions.find_older_slot(slot, node_slots) is None:
         return False
@@ -124,10 +119,6 @@ def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None
     slot = snapshot.slot
     if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):
         return
-    if any(
-        (claim.active and claim.deleting) or (not claim.active and claim.committed) for claim in snapshot.claims
-    ):
+    if any((claim.active and claim.deleting) or (not claim.active and claim.committed) for claim in snapshot.claims):
         return
     patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
-
-

@@ -2,8 +2,38 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import math
+from typing import TYPE_CHECKING, Final
 
+import structlog
+
+from homelab_api import names
+from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.sources import ADOPTION
+from homelab_autoscaler.controllers.slot.pending_shutdown import give_up_if_unprovable
+from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, restart_if
+from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle.fsm import NodeFSM
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.lock import LockHeldError, read_lock
+from homelab_autoscaler.lifecycle.monitor import end_or_requeue, needs_monitor
+from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
+from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.startup import launch as startup
+from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.phase import MachineState, Operation, next_event
+from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
+
+if TYPE_CHECKING:
+    from homelab_api.core import Job
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 

@@ -25,9 +25,9 @@ from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder
-    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.runtime import Client
 
 _RECLAIMED_WARNING: Final = (
     "its owner took the machine while a shutdown was owed, and nobody saw it going off; look at it"
@@ -45,7 +45,8 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     slot, record = snapshot.slot, PendingShutdown.read(snapshot.slot)
     if record is not None and record.is_pending:
         if snapshot.reclaim is not None:
-            return _drop_pending_shutdown(deps, snapshot, _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
+            return _drop_pending_shutdown(
+                deps, snapshot, _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
             )
         if snapshot.slot_pending_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
             return _drop_pending_shutdown(deps, snapshot, "")
@@ -65,9 +66,7 @@ def repair_annotations(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     repairs = annotation_repair.find_repairs(snapshot, deps.settings)
     if not repairs:
         return False
-    patch_slot_metadata(
-        deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}}
-    )
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
     for repair in repairs:
         deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
     return True
@@ -89,7 +88,8 @@ def give_up_if_unprovable(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         or not (out_of_attempts and has_no_heartbeat)
     ):
         return False
-    return _drop_pending_shutdown(deps, snapshot, f"{wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)}; look at it"
+    return _drop_pending_shutdown(
+        deps, snapshot, f"{wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)}; look at it"
     )
 
 
@@ -153,8 +153,6 @@ def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: 
     body = {"metadata": {"annotations": annotations}}
     deps.client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch(body))
     return True
-
-
 
 
 def patch_slot_metadata(client: Client, slot: Node, metadata: Mapping[str, object]) -> None:

@@ -4,6 +4,26 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_autoscaler import phase
+from homelab_autoscaler.claim.deadlines import stuck_timeout
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.controllers.slot.status import publish_if_changed
+from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.fsm import end_operation
+from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
+from homelab_autoscaler.phase import MachineState
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """If an operation is in progress, make sure that it is monitored, report what it waits for and stop."""

@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final, Literal
+
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
+from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
+from homelab_autoscaler.phase import next_history_expiry
+from homelab_autoscaler.runtime import ConflictError, NotFoundError
+
+if TYPE_CHECKING:
+    from homelab_api.meta import Condition
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _MANAGED_CONDITIONS: Final = (
     SlotCondition.UNKNOWN_GROUP,
@@ -26,7 +40,6 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.POWER_MISMATCH,
 )
 """The conditions that this controller sets while they apply and removes afterwards."""
-
 
 
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -65,12 +78,18 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     identity = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine:
         publish_if_changed(deps, snapshot, identity[0], identity[0].type)
-    changes = [*result.conditions, *conditions.common_conditions(snapshot, deps.settings, deps.options.policy), *identity]
+    changes = [
+        *result.conditions,
+        *conditions.common_conditions(snapshot, deps.settings, deps.options.policy),
+        *identity,
+    ]
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
     if renamed is not None and all(entry.type != renamed.type for entry in changes):
         changes.append(renamed)
     changes += deps.startup_throttle.limit_mismatch_conditions(slot)
-    changes += [entry for entry in (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot)) if entry]
+    changes += [
+        entry for entry in (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot)) if entry
+    ]
 
     reported = {entry.type for entry in changes}
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
@@ -82,7 +101,11 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
 
 
 def publish_if_changed(
-    deps: ControllerDependencies, snapshot: SlotSnapshot, change: Condition, reason: str, event_type: Literal["Normal", "Warning"] = "Warning"
+    deps: ControllerDependencies,
+    snapshot: SlotSnapshot,
+    change: Condition,
+    reason: str,
+    event_type: Literal["Normal", "Warning"] = "Warning",
 ) -> None:
     """Publish an event for the condition, unless the slot already has it with the same message."""
     existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)

@@ -15,17 +15,17 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.startup.monitor import job_lost_condition
+from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.shutdown.monitor import ShutdownMonitor
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import EventRecorder
 
 _ADVICE: Final = "exempt lifecycle Jobs from what did that"
 
@@ -48,8 +48,6 @@ def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, reason: str, m
     deps.recorder.event(claim or snapshot.slot, "Warning", reason, message)
     if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
         deps.claim_status.set_conditions(claim, job_lost_condition(reason, message))
-
-
 
 
 def _detect_tampering(job: Job) -> tuple[str, str] | None:

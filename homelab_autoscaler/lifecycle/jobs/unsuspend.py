@@ -13,8 +13,23 @@ has already sent cannot be recalled. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+import structlog
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput, RunningOperatorState
+from homelab_autoscaler.lifecycle.guards import DEVICE_COOLDOWN, first_blocker
+from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.phase import Operation, has_duplicate_claims
+from homelab_autoscaler.power.request import Action
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 
@@ -120,5 +135,3 @@ def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_
     if operation is Operation.SHUTDOWN_NODE and is_claimed:
         return "a claim wants the machine"
     return ""
-
-

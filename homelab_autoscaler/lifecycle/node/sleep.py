@@ -16,8 +16,8 @@ from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, StrategicMergePatch
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client
 
 SUSPENDED: Final = "Suspended"
 """The condition type on the Kubernetes Node."""
@@ -38,9 +38,7 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
     if was_suspended == _is_asleep(deps, snapshot, was_suspended=was_suspended):
         return
     values = (
-        ("False", "Awake", "its kubelet speaks")
-        if was_suspended
-        else ("True", "SwitchedOff", "a shutdown Job did it")
+        ("False", "Awake", "its kubelet speaks") if was_suspended else ("True", "SwitchedOff", "a shutdown Job did it")
     )
     change = dict(zip(("status", "reason", "message"), values, strict=True))
     entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
@@ -60,5 +58,3 @@ def _is_asleep(deps: Dependencies, snapshot: SlotSnapshot, *, was_suspended: boo
     inputs = snapshot.decision_input()
     off_and_idle = matching_rule(inputs).name in _OFF_AND_IDLE_RULES and inputs.off_confirmed
     return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off
-
-

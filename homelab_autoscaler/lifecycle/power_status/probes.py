@@ -20,6 +20,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
@@ -32,17 +33,12 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Iterable
 
-    from homelab_api.core import Job
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
-    from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
-    from homelab_autoscaler.lifecycle.power_status.condition import PowerConditionTracker
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client, EventRecorder, Lister
-    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -140,9 +136,7 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     if snapshot.unfinished_jobs() or read_lock(slot) is not None:
         return None  # The end of the operation triggers another reconcile.
     build_command = (
-        build_mac_lookup_command
-        if user_requested and request.startswith(MAC_PROBE_PREFIX)
-        else build_status_command
+        build_mac_lookup_command if user_requested and request.startswith(MAC_PROBE_PREFIX) else build_status_command
     )
     command = build_command(slot, deps.job_options.driver_image())
     _start_probe(deps, slot, command, replace(record, request=request, started_at=snapshot.now, answer=""))
@@ -186,7 +180,8 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
         answer = deps.power_status.record(snapshot, job)
         contradictions = record.contradictions + 1 if answer and _contradicts_cluster(snapshot, answer.power) else 0
         message = sanitize_message(answer.message if answer else deps.power_status.no_answer_reason(job), 400)
-        _write_record(deps, snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
+        _write_record(
+            deps, snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
         )
         if contradictions == _MISMATCH_THRESHOLD:
             deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
@@ -197,8 +192,6 @@ def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
     version = slot.metadata.resource_version
     metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBED: record.serialize()}}
     deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
-
-
 
 
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> bool:

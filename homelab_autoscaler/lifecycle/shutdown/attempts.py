@@ -4,6 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
+from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
+from homelab_autoscaler.lifecycle.shutdown.record import next_attempt_or_retry_at
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
 
 def next_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
     """Return the number of the next shutdown attempt, or the end of the pause if the attempts are used up.
@@ -35,5 +46,3 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
     if claim is not None:
         return claim.status.shutdown_job_name != name
     return record.counted_job != name
-
-

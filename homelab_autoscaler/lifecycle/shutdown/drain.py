@@ -16,7 +16,6 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events

@@ -6,8 +6,36 @@ objects, so any process can continue after a crash. See docs/design/crash-safety
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from contextlib import contextmanager
+from dataclasses import replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.attempts import next_attempt
+from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
+from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait, claim_drain_timeout, current_drain_start
+from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.runtime import ApiError, ForbiddenError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from homelab_api.meta import JsonObject
 
 _NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
 """The API server's cause for rejecting a create, also used as the reason of the `NeedsHuman` condition."""

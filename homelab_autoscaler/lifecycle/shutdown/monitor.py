@@ -6,7 +6,25 @@ callbacks that record it. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.meta import format_duration
+from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.slot.job_identity import job_slot_name
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime | None:

@@ -2,8 +2,28 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
+import structlog
+
+from homelab_api import names
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.shutdown.drain import current_drain_start
+from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.transition import TransitionContext
 
 log = structlog.get_logger(__name__)
 
@@ -132,5 +152,3 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     record = ShutdownRecord.read(slot).rolled_back(job_name)
     deps.locks.release(slot, {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()})
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name}: {reason}")
-
-

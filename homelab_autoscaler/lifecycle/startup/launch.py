@@ -8,6 +8,31 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.control_plane import is_control_plane
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.lifecycle import conditions, events, pending_shutdown
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
+from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
+from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
+from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
+from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
+
+if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
 
 def can_take_over(ctx: TransitionContext) -> bool:
     """Return whether the claim can continue the startup of a claim that it superseded.
@@ -198,12 +223,7 @@ def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -
     The heartbeat must have stopped, because a running kubelet does not register again.
     """
     group = snapshot.group
-    if (
-        group is None
-        or snapshot.slot.keeps_node(group)
-        or is_control_plane(node)
-        or snapshot.identity.wrong_machine
-    ):
+    if group is None or snapshot.slot.keeps_node(group) or is_control_plane(node) or snapshot.identity.wrong_machine:
         return False
     return snapshot.power is PowerState.OFF and deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
 
@@ -219,5 +239,3 @@ def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode)
         deps.recorder.event(snapshot.slot, "Warning", events.NODE_DELETE_REFUSED, message)
         return False
     return True
-
-

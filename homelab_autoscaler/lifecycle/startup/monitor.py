@@ -6,7 +6,32 @@ record a failure. See docs/design/state-machine.md.
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.core import Job
+from homelab_api.meta import Condition, format_duration
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
+from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
+from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
+from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.startup import launch, readiness, takeover
+from homelab_autoscaler.lifecycle.startup.readiness import GateStart
+from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
     """Check the startup once, from the unsuspended Job through the readiness gate.
@@ -20,16 +45,17 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     predecessor_job = takeover.running_predecessor_job(snapshot)
     if predecessor_job is not None:
         return _wait_for_predecessor(deps, snapshot, predecessor_job)
-    job = next((job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and _belongs_to_claim(job, claim)), None)
+    job = next(
+        (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and _belongs_to_claim(job, claim)),
+        None,
+    )
     if job is not None and not job.suspended and claim.status.power_requested_at is None:
         requested_at = job_timeout_start(job, snapshot.now)
         message = launch.power_requested_message(job.name, snapshot.slot.name)
         claim = deps.claim_status.record_commit(claim, message, power_requested=True, at=requested_at)
     if job is not None and not (job.finished and job.succeeded):
         return (
-            check_finished_job(deps, snapshot, claim, job)
-            if job.failed
-            else _wait_for_job(deps, snapshot, claim, job)
+            check_finished_job(deps, snapshot, claim, job) if job.failed else _wait_for_job(deps, snapshot, claim, job)
         )
     if claim.phase is ClaimPhase.PENDING:
         return _use_running_machine(deps, snapshot, claim)
@@ -38,7 +64,9 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     return _run_readiness_gate(deps, snapshot, claim, group, job)
 
 
-def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job) -> OperationEnd | datetime:
+def check_finished_job(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
+) -> OperationEnd | datetime:
     """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran."""
     # A new leader must own the lock, because the unlock also updates the pending shutdown.
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
@@ -97,8 +125,8 @@ def _run_readiness_gate(
     if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
         # The Job was taken over. Count from when this claim started, so that it gets the full timeout.
         ended, requested_at = max(ended, claim.status.started_at), max(requested_at, claim.status.started_at)
-    return readiness.check(deps, 
-        snapshot, claim, group, GateStart(ended, requested_at, lambda: _driver_message(deps, job))
+    return readiness.check(
+        deps, snapshot, claim, group, GateStart(ended, requested_at, lambda: _driver_message(deps, job))
     )
 
 
@@ -150,7 +178,9 @@ def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) 
     return max(deadline, deps.soon(snapshot.now))
 
 
-def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job) -> OperationEnd | datetime | None:
+def _wait_for_job(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
+) -> OperationEnd | datetime | None:
     """Monitor an unfinished startup Job, and delete it if it is failing or overdue."""
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.status.active:
@@ -234,7 +264,9 @@ def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim
     return until if snapshot.now < until else None
 
 
-def _use_running_machine(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
+def _use_running_machine(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim
+) -> OperationEnd | datetime | None:
     """Commit a pending claim to a machine that is already on, then run the readiness gate.
 
     The claim first waits until `running_machine_wait_until`, because an earlier power-off may still take effect.
@@ -288,5 +320,3 @@ def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
     return is_requested_by(job, claim.uid) or (
         job.name == claim.status.job_name and claim.status.power_requested_at is not None
     )
-
-

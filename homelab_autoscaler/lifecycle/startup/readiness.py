@@ -19,14 +19,16 @@ import structlog
 
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import Call, ClaimPhase, NodeClaim, Reason
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, Reason
 from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace, identity_patch, ready_patch, undrain_patch
-from homelab_autoscaler.phase import MachineState, unusable_reason
+from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
 
 if TYPE_CHECKING:
@@ -34,15 +36,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
-    from homelab_autoscaler.lifecycle.lock import SlotLocks
-    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-    from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.status import SlotStatusWriter
-    from homelab_autoscaler.runtime import Client, EventRecorder
-    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -71,7 +66,9 @@ class GateStart:
     driver_message: Callable[[], str] = str
 
 
-def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart) -> OperationEnd | datetime:
+def check(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, start: GateStart
+) -> OperationEnd | datetime:
     """Check the Node once.
 
     Returns:
@@ -110,11 +107,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: G
     if not problem:
         return result
     if snapshot.now < deadline:
-        return (
-            min(deadline, deps.later(snapshot.now))
-            if patch_error
-            else result
-        )
+        return min(deadline, deps.later(snapshot.now)) if patch_error else result
     return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
 
 
@@ -179,7 +172,9 @@ def _open_gate(
         return retry_at, ""
     if not _is_ready_current(deps, node, fresh_claim, snapshot.now):
         return retry_at, ""
-    patch = ready_patch(node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot))
+    patch = ready_patch(
+        node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
+    )
     node, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
     if patch_error or unusable_reason(node, taints) is not None:
         return retry_at, patch_error
@@ -198,7 +193,6 @@ def _is_ready_current(deps: Dependencies, node: CoreNode, claim: NodeClaim, now:
     committed_at = claim.status.started_at or now
     unknown_by = committed_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * deps.settings.lease_silence)
     return deps.heartbeats.renewed_recently(node) or now >= unknown_by
-
 
 
 def _timeout(claim: NodeClaim, message: str) -> OperationEnd:
@@ -270,5 +264,3 @@ def _identity_changes(slot: Node, node: CoreNode) -> dict[str, str | None]:
     """Return the changed machine identity annotations, to write in the same patch as the unlock."""
     current = slot.metadata.annotations
     return {key: value for key, value in identity_annotations(slot, node).items() if value != current.get(key)}
-
-

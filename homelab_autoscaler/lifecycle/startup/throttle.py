@@ -12,7 +12,6 @@ time to ask again before it loses its position.
 from __future__ import annotations
 
 import threading
-from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Final
@@ -28,16 +27,16 @@ from homelab_autoscaler.lifecycle.startup.in_progress import (
     NamespacedName,
     StartupRequest,
     StartupsInProgress,
+    ThrottleWait,
     circuit_limits,
 )
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Sequence
 
     from homelab_api.meta import Condition
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Cache, Client, Lister
     from homelab_autoscaler.settings import Settings
@@ -75,9 +74,7 @@ class StartupThrottle:
         settings: The operator's settings.
     """
 
-    def __init__(
-        self, cache: Cache, client: Client, namespace: str | None, settings: Settings
-    ) -> None:
+    def __init__(self, cache: Cache, client: Client, namespace: str | None, settings: Settings) -> None:
         self._cached = _CachedSource(cache.lister(Node), cache.lister(NodeClaim), cache.lister(Job))
         self._groups = cache.lister(Group)
         self._client = client
