@@ -60,8 +60,8 @@ Every pass over a slot reads four facts and looks up one row: whether the slot i
 owns it, the observed *power* of the machine (on when its node's Ready condition is True), and whether the node is
 *usable* (it exists and is not being deleted, is Ready, carries none of the pool's readiness taints and none of the four
 taints by which Kubernetes itself keeps all pods away, and is not cordoned). The row says what the slot reports, in
-which state the pass begins, and which operation fires. `homelab_autoscaler/phase/decision_table.py` holds the table; this page is
-made from it.
+which state the pass begins, and which operation fires. `homelab_autoscaler/phase/decision_table.py` holds the
+table; this page is made from it.
 
 Kubernetes' four, with any effect: {{taints}}. Its taints of memory, disk and process pressure are not among them.
 
@@ -97,8 +97,8 @@ SCHEDULE_TABLE_TEXT = f"""{GENERATED_NOTE}
 Every pass over a ScheduledMachine gathers a few facts, and does what the first row says of which all facts hold. One
 step is done in a pass, and each can be repeated; a manager that dies leaves nothing that the next one does not find.
 What is reported is an output: writing a phase by hand changes nothing. Whatever the row, it is `Error` while a person
-has to mend something. `homelab_autoscaler/schedule/table.py` holds the table; this page is made from it. When windows are
-open is told in [Machines by the clock](schedules.md).
+has to mend something. `homelab_autoscaler/schedule/table.py` holds the table; this page is made from it. When windows
+are open is told in [Machines by the clock](schedules.md).
 
 {{table}}
 

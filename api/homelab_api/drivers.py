@@ -125,8 +125,11 @@ class Ssh(KubeModel):
     host_key: Annotated[
         str,
         Bounds(min_length=16, max_length=2048),
-        _pattern_rule("^[a-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$", "a public key", "copy the line that `homelab-autoscaler power "
-                 "hostkey HOST` prints"),
+        _pattern_rule(
+            "^[a-z0-9@.-]+ [A-Za-z0-9+/=]+( .*)?$",
+            "a public key",
+            "copy the line that `homelab-autoscaler power hostkey HOST` prints",
+        ),
     ]  # fmt: skip
     """Public key of the host. The connection is rejected if the key differs."""
     command: Annotated[str, Bounds(max_length=4096)] = ""

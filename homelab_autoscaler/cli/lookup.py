@@ -91,7 +91,7 @@ def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace:
     else:
         hint = "none has looked at any slot of this cluster: is one running?"
     return (
-        f"no manager has ever looked at {', '.join(slot.name for slot in unreconciled)} in namespace {namespace}: nothing "
-        f"will be switched on or off. {hint[0].upper()}{hint[1:]}. A manager serves the namespace of its flag "
+        f"no manager has ever looked at {', '.join(slot.name for slot in unreconciled)} in namespace {namespace}: "
+        f"nothing will be switched on or off. {hint[0].upper()}{hint[1:]}. A manager serves the namespace of its flag "
         "--namespace, or all with --all-namespaces"
     )

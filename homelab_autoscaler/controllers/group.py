@@ -145,7 +145,10 @@ class GroupReconciler:
         suspected = detect_mass_failure(claims, self._settings)
         existing = next((c for c in group.status.conditions if c.type == GroupCondition.POOL_SUSPECT), None)
         if suspected is not None:
-            message = f"{suspected.lost_count} of {suspected.ready_count} ready machines fell silent together: nothing is switched off for now"
+            message = (
+                f"{suspected.lost_count} of {suspected.ready_count} ready machines fell silent together: nothing is "
+                "switched off for now"
+            )
             changes.append(new_condition(GroupCondition.POOL_SUSPECT, True, "MassFailure", message))
             if existing is None or existing.status != "True":
                 self._events.event(group, "Warning", GroupCondition.POOL_SUSPECT, message)

@@ -63,8 +63,8 @@ def _flag_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Ite
     limit = _DEFAULT_UNREADY_COUNT if configured is None else configured
     if len(slots_keeping_node) > limit:
         yield (
-            f"{len(slots_keeping_node)} machines keep their Node object while they are off, and more than {limit} unready nodes stop "
-            f"it: set --ok-total-unready-count={len(slots_keeping_node) + _DEFAULT_UNREADY_COUNT}"
+            f"{len(slots_keeping_node)} machines keep their Node object while they are off, and more than {limit} "
+            f"unready nodes stop it: set --ok-total-unready-count={len(slots_keeping_node) + _DEFAULT_UNREADY_COUNT}"
         )
 
 

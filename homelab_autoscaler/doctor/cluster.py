@@ -68,8 +68,8 @@ def check_manager(state: DoctorState) -> Iterator[Finding]:
     if unreconciled:
         yield problem_finding(
             DoctorCheck.MANAGER,
-            f"no manager has looked at {', '.join(unreconciled)}: start one, or let it serve namespace {state.target.pools_namespace} "
-            "(--namespace, --all-namespaces)",
+            f"no manager has looked at {', '.join(unreconciled)}: start one, or let it serve namespace "
+            f"{state.target.pools_namespace} (--namespace, --all-namespaces)",
         )
     lease = state.leader
     if lease is None:
@@ -156,7 +156,8 @@ def check_clocks(state: DoctorState) -> Iterator[Finding]:
         direction = "ahead of" if state.local_clock_skew > 0 else "behind"
         yield problem_finding(
             DoctorCheck.CLOCKS,
-            f"this computer is {abs(state.local_clock_skew):.0f} s {direction} the API server: times typed here are, too",
+            f"this computer is {abs(state.local_clock_skew):.0f} s {direction} the API server: times typed here are, "
+            "too",
         )
     for name, lease in sorted((state.leases or {}).items()):
         renewed = lease.spec.renew_time

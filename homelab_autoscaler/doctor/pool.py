@@ -100,8 +100,8 @@ def check_boot_times(state: DoctorState) -> Iterator[Finding]:
         slow = True
         yield problem_finding(
             DoctorCheck.BOOT_TIME,
-            f"took {(ready_at - requested_at).total_seconds():.0f} s of {timeout.total_seconds():.0f} s to get ready: raise "
-            "maxNodeProvisionTime of its Group, and the autoscaler's flag",
+            f"took {(ready_at - requested_at).total_seconds():.0f} s of {timeout.total_seconds():.0f} s to get ready: "
+            "raise maxNodeProvisionTime of its Group, and the autoscaler's flag",
             f"nodeclaim/{claim.name}",
         )
     if not slow:

@@ -151,8 +151,8 @@ def recommendations(
     boot_seconds, limit = steps[-1].seconds, boot_timeout.total_seconds()
     if boot_seconds > limit * _SLOW_BOOT_FRACTION:
         yield (
-            f"it took {boot_seconds:.0f} s of the {limit:.0f} s that a boot has: set maxNodeProvisionTime of its Group to "
-            f"{boot_seconds * 2:.0f}s, and the autoscaler's flag --max-node-provision-time to no less"
+            f"it took {boot_seconds:.0f} s of the {limit:.0f} s that a boot has: set maxNodeProvisionTime of its Group "
+            f"to {boot_seconds * 2:.0f}s, and the autoscaler's flag --max-node-provision-time to no less"
         )
     else:
         yield f"a boot has {limit:.0f} s: that is enough"

@@ -104,7 +104,8 @@ def agent_policy() -> list[JsonObject]:
             {
                 "name": "nodes",
                 "expression": (
-                    f"has(request.userInfo.extra) && '{_TOKEN_NODE_NAME}' in request.userInfo.extra ? {token_nodes} : []"
+                    f"has(request.userInfo.extra) && '{_TOKEN_NODE_NAME}' in request.userInfo.extra ? {token_nodes} : "
+                    "[]"
                 ),
             },
             {"name": "ours", "expression": f"[{allowed_keys}]"},

@@ -111,8 +111,8 @@ def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> Annot
         return None
     problem = "is missing" if raw is None else f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
     message = (
-        f"annotation {names.ANNOTATION_SHUTDOWN_LEDGER} {problem}: attempts and pauses are counted on from the {len(jobs)} "
-        "shutdown Jobs that are there"
+        f"annotation {names.ANNOTATION_SHUTDOWN_LEDGER} {problem}: attempts and pauses are counted on from the "
+        f"{len(jobs)} shutdown Jobs that are there"
     )
     return AnnotationRepair(
         names.ANNOTATION_SHUTDOWN_LEDGER, _record_from_jobs(jobs, snapshot, settings).serialize(), message
@@ -179,8 +179,8 @@ def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> Annotati
         return None
     new_until = _truncate_to_second(snapshot.now + timedelta(seconds=settings.return_grace))
     message = (
-        f'annotation {names.ANNOTATION_RETURN_UNTIL} says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}": the machine stays on until '
-        f"{format_time(new_until)}, unless a claim takes it"
+        f'annotation {names.ANNOTATION_RETURN_UNTIL} says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}": the machine '
+        f"stays on until {format_time(new_until)}, unless a claim takes it"
     )
     return AnnotationRepair(names.ANNOTATION_RETURN_UNTIL, format_time(new_until), message)
 
@@ -198,8 +198,9 @@ def invalid_abandon_condition(snapshot: SlotSnapshot) -> Condition | None:
         raw = values.get(names.ANNOTATION_ABANDON)
         if raw is not None and raw not in valid_uids:
             message = (
-                f'annotation {names.ANNOTATION_ABANDON} of {description} says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}", which is the uid of '
-                f"neither its slot nor its claim, so nothing is given up: write {uid}, or remove it"
+                f"annotation {names.ANNOTATION_ABANDON} of {description} says "
+                f'"{sanitize_message(raw, _MAX_QUOTED_LENGTH)}", which is the uid of neither its slot nor its claim, '
+                f"so nothing is given up: write {uid}, or remove it"
             )
             return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "AbandonNamesNobody", message)
     return None

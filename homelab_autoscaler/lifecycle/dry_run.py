@@ -51,6 +51,7 @@ def enforce_dry_run(request: RequestInfo) -> None:
     ):
         return
     raise ForbiddenError(
-        f"this manager only watches (--observe): {request.verb} of {resource.group_resource} {request.name} was not sent",
+        f"this manager only watches (--observe): {request.verb} of {resource.group_resource} {request.name} was not "
+        "sent",
         status=403,
     )

@@ -1,7 +1,7 @@
 """Pure functions that decide a slot's phase, its state machine state and its next power operation.
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
-defines what the table may read, `usable` interprets a Kubernetes node, and `find_owning_claim` picks the claim that counts
+defines what the table may read, `usable` interprets a Kubernetes node, and `owning_claim` picks the claim that counts
 for a slot. `history` and `energy` compute the records that are written along with a phase change.
 """
 

@@ -183,8 +183,8 @@ class DeviceClient:
             ) from None
         except requests.exceptions.SSLError as error:
             raise CredentialsError(
-                f"the certificate of {self._address} is not the expected one ({self._describe_error(_root_cause(error))}): "
-                "check caSecretName or certificateSha256"
+                f"the certificate of {self._address} is not the expected one "
+                f"({self._describe_error(_root_cause(error))}): check caSecretName or certificateSha256"
             ) from None
         except (requests.RequestException, HTTPError) as error:
             cause = _root_cause(error)

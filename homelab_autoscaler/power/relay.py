@@ -66,7 +66,8 @@ class RelaySwitcher(PowerSwitcher):
         if matched:
             return f"the relay is on, and the machine draws {watts:.0f} W"
         raise UnconfirmedError(
-            f"the relay is on, and the machine draws {_describe_draw(watts)}: let its firmware start it when power returns"
+            f"the relay is on, and the machine draws {_describe_draw(watts)}: let its firmware start it when power "
+            "returns"
         )
 
     def power_off(self, policy: ForceOffPolicy) -> str:
@@ -79,7 +80,8 @@ class RelaySwitcher(PowerSwitcher):
             while (watts := self._draw_unless_idle(policy.idle_below_watts)) is not None:
                 if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
                     raise CommandRejectedError(
-                        f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is {policy.idle_below_watts:.0f}"
+                        f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is "
+                        f"{policy.idle_below_watts:.0f}"
                     )
                 self._clock.wait(POLL_INTERVAL)
         message = self._switch(self._driver.power_off, PowerState.OFF)

@@ -110,8 +110,8 @@ class PowerSwitcher:
             return "was off already, as its device says"
         if initial is PowerState.NO_RESPONSE:
             raise UnreachableError(
-                f"nobody answered for {INITIAL_READ_TIMEOUT:.0f} s: the machine may be off or cut off from the network; a device "
-                "that knows its power (a BMC, a plug) could tell"
+                f"nobody answered for {INITIAL_READ_TIMEOUT:.0f} s: the machine may be off or cut off from the "
+                "network; a device that knows its power (a BMC, a plug) could tell"
             )
         try:
             message = self._send_command(self._driver.power_off, PowerState.OFF)

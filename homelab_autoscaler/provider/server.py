@@ -254,7 +254,8 @@ class ProviderServer:
         address = self.options.address
         if self._source is None:
             log.warning(
-                "PLAINTEXT: anyone who can reach this port can power machines on and off; use TLS except in experiments",
+                "PLAINTEXT: anyone who can reach this port can power machines on and off; use TLS except in "
+                "experiments",
                 address=address,
             )
             return None

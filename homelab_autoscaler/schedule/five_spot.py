@@ -62,7 +62,7 @@ class FiveSpotDetector:
             )
             if now < expires_at:
                 return (
-                    f'"{spec.holder_identity}" holds the Lease {lease.namespace}/{FIVE_SPOT_LEASE}, so the original controller '
-                    "serves ScheduledMachines: stop it, and this one takes over what it made"
+                    f'"{spec.holder_identity}" holds the Lease {lease.namespace}/{FIVE_SPOT_LEASE}, so the original '
+                    "controller serves ScheduledMachines: stop it, and this one takes over what it made"
                 )
         return None

@@ -154,7 +154,10 @@ def _scheduled_condition(snapshot: ScheduleSnapshot) -> Condition:
     elif not schedule.enabled and ANNOTATION_RECLAIM_DISABLED in snapshot.machine.metadata.annotations:
         reclaim = snapshot.machine.status.reclaim
         detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
-        text = f"never: switched off by emergency reclaim{detail}. To follow it again: {reenable_command(snapshot.machine)}"
+        text = (
+            f"never: switched off by emergency reclaim{detail}. To follow it again: "
+            f"{reenable_command(snapshot.machine)}"
+        )
         fields = (False, MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
     elif not schedule.enabled:
         fields = (False, MachineReason.SCHEDULE_DISABLED, "never, while spec.schedule.enabled is false")
@@ -238,6 +241,9 @@ def _message(
         return f"no machine is asked for: {schedule_text}"
     if phase is MachinePhase.SHUTTING_DOWN:
         if snapshot.in_grace_period and grace_end is not None and schedule.calendar is not None:
-            return f"the machine leaves: work may end until {format_window_time(grace_end, schedule.calendar.zone)}; {machine_text}"
+            return (
+                f"the machine leaves: work may end until {format_window_time(grace_end, schedule.calendar.zone)}; "
+                f"{machine_text}"
+            )
         return f"the machine leaves: {machine_text}"
     return f"{machine_text}; {schedule_text}" if machine_text else schedule_text

@@ -65,7 +65,7 @@ class ScheduleInput:
 
     @property
     def open(self) -> bool:
-        """The schedule is valid, enabled and in a window, the kill switch is off, and the object is not being deleted."""
+        """The schedule is valid, enabled, in a window and not being deleted, and the kill switch is off."""
         return self.enabled and self.in_window and not (self.unreadable or self.kill_switch or self.deleting)
 
     @property

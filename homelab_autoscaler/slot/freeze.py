@@ -116,7 +116,10 @@ def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = Fa
     if dry_run:
         return ActiveFreeze(FreezeCause.DRY_RUN, "this manager only watches (--observe)")
     if group is not None and group.spec.unsupported_reason:
-        message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}; run the newer manager again, or change the field"
+        message = (
+            f"pool {group.name} is frozen: {group.spec.unsupported_reason}; run the newer manager again, or change the "
+            "field"
+        )
         return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)
     annotation = FreezeAnnotation.read(group)
     if group is None or annotation is None or not annotation.is_active(now):

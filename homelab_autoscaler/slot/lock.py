@@ -91,7 +91,9 @@ class SlotLock:
 
     def describe(self) -> str:
         """Return a description of the lock's holder and any unreadable annotations, for messages."""
-        summary = f"{sanitize_message(self.kind, _MAX_QUOTED_LENGTH) or 'an operation'} by {sanitize_message(self.owner, 2 * _MAX_QUOTED_LENGTH) or 'nobody named'}"
+        kind = sanitize_message(self.kind, _MAX_QUOTED_LENGTH) or "an operation"
+        owner = sanitize_message(self.owner, 2 * _MAX_QUOTED_LENGTH) or "nobody named"
+        summary = f"{kind} by {owner}"
         return f"{summary} ({', '.join(self.unreadable)} cannot be read)" if self.unreadable else summary
 
 

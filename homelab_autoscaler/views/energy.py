@@ -275,8 +275,8 @@ class EnergySummary:
             ]
         pool_totals = {name: sum_energy(usage, periods) for name, usage in usage_by_pool.items() if name}
         warnings = [
-            f'pool {name}: spec.energy.timeZone "{configured_zone}" is no time zone, so days are those of UTC: write a name '
-            "like Europe/Berlin"
+            f'pool {name}: spec.energy.timeZone "{configured_zone}" is no time zone, so days are those of UTC: write a '
+            "name like Europe/Berlin"
             for name, usage in pool_totals.items()
             if (configured_zone := pool_tariff(pools.get(name)).time_zone) != usage.time_zone
         ]

@@ -99,8 +99,8 @@ class ClaimValidator:
         expires_at, now = claim.spec.expires_at, self._now().replace(microsecond=0)
         if expires_at is not None and expires_at <= now:
             text = (
-                f'Invalid value: "{format_time(expires_at)}": that is over, it is {format_time(now)} now: name an instant '
-                "to come, or leave it out for a claim that lasts until it is withdrawn"
+                f'Invalid value: "{format_time(expires_at)}": that is over, it is {format_time(now)} now: name an '
+                "instant to come, or leave it out for a claim that lasts until it is withdrawn"
             )
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
 

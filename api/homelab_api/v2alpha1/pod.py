@@ -133,14 +133,15 @@ ContainerQuantities = Annotated[
     CelRule(
         f"self.all(key, {_WHOLE_UNIT})",
         "a device comes in whole pieces: write a whole number",
-        f"{_bad_key(_WHOLE_UNIT)} + ' \"' + self[{_bad_key(_WHOLE_UNIT)}] + '\" is not a whole number: a device comes in "
+        f"{_bad_key(_WHOLE_UNIT)} + ' \"' + self[{_bad_key(_WHOLE_UNIT)}] + '\" is not a whole number: a device comes "
+        "in "
         'whole pieces, write one like "1"\'',
     ),
     CelRule(
         f"self.all(key, {_WHOLE_PAGE})",
         "huge pages come whole: write a multiple of their size",
-        f"{_bad_key(_WHOLE_PAGE)} + ' \"' + self[{_bad_key(_WHOLE_PAGE)}] + '\" is no multiple of the size of a page: huge "
-        "pages come whole'",
+        f"{_bad_key(_WHOLE_PAGE)} + ' \"' + self[{_bad_key(_WHOLE_PAGE)}] + '\" is no multiple of the size of a page: "
+        "huge pages come whole'",
     ),
 ]
 """Container requests or limits, restricted to the resource names and amounts that Kubernetes accepts."""
@@ -166,9 +167,9 @@ class ResourceRequirements(KubeModel):
         CelRule(
             f"!({_HAS_REQUESTS_AND_LIMITS}) || self.requests.all(key, {_IN_LIMIT})",
             "a request is above its limit: lower the request or raise the limit",
-            f"{_bad_key(_IN_LIMIT, 'self.requests')} + ' \"' + self.requests[{_bad_key(_IN_LIMIT, 'self.requests')}] + '\" is "
-            f"above its limit \"' + self.limits[{_bad_key(_IN_LIMIT, 'self.requests')}] + '\": lower the request or raise "
-            "the limit'",
+            f"{_bad_key(_IN_LIMIT, 'self.requests')} + ' \"' + self.requests[{_bad_key(_IN_LIMIT, 'self.requests')}] + "
+            f"'\" is above its limit \"' + self.limits[{_bad_key(_IN_LIMIT, 'self.requests')}] + '\": lower the "
+            "request or raise the limit'",
             field_path=".requests",
         ),
         CelRule(

@@ -230,12 +230,14 @@ class SlotPower(KubeModel):
         CelRule(f"{_count_set(TWO_WAY_DRIVERS)} <= 1", f"name at most one of {', '.join(TWO_WAY_DRIVERS)}"),
         CelRule(
             f"{_count_set(TWO_WAY_DRIVERS)} == 0 || (!has(self.startup) && !has(self.shutdown))",
-            f"{', '.join(TWO_WAY_DRIVERS)} switch on and off: leave startup and shutdown out, or put the driver into them",
+            f"{', '.join(TWO_WAY_DRIVERS)} switch on and off: leave startup and shutdown out, or put the driver into "
+            "them",
         ),
         _force_off_timeout_rule(TWO_WAY_DRIVERS),
         CelRule(
-            f"!has(self.sleep) || !({_forces_off('self', ())} || (has(self.shutdown) && ({_forces_off('self.shutdown')} || "
-            f"(has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_forces_off('one')})))))",
+            f"!has(self.sleep) || !({_forces_off('self', ())} || (has(self.shutdown) && "
+            f"({_forces_off('self.shutdown')} || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, "
+            f"{_forces_off('one')})))))",
             "a machine that sleeps would lose what it has in memory: leave sleep out, or plugs and hardAfterSeconds",
             field_path=".sleep",
         ),

@@ -103,6 +103,6 @@ class SchemaGuard:
                 if (annotation_values.read_count(schema_version) or 0) < SCHEMA_REVISION:
                     raise CommandError(
                         f'the definition of {crd.name} is older than this program ({names.ANNOTATION_SCHEMA} is "'
-                        f'{abbreviate(schema_version)}", needed is {SCHEMA_REVISION}) and would drop fields, so this manager does not '
-                        f"lead: {APPLY_CRDS_HINT}, or upgrade the chart with crds.enabled=true"
+                        f'{abbreviate(schema_version)}", needed is {SCHEMA_REVISION}) and would drop fields, so this '
+                        f"manager does not lead: {APPLY_CRDS_HINT}, or upgrade the chart with crds.enabled=true"
                     )

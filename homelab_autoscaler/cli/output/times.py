@@ -59,4 +59,5 @@ def describe_next_change(
     if change is None:
         return f"{state}, and nothing changes that within {SEARCH_HORIZON.days} days"
     verb, span = "opens" if change.opens else "closes", format_time_span(change.at - timestamp)
-    return f"{state}, {verb} {format_local_time(change.at, calendar.zone, now)}, {f'{span} later' if now is None else f'in {span}'}"
+    relative = f"{span} later" if now is None else f"in {span}"
+    return f"{state}, {verb} {format_local_time(change.at, calendar.zone, now)}, {relative}"

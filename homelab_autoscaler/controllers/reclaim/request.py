@@ -1,7 +1,7 @@
 """The reclaim request controller: turns the reclaim annotations on a node into a NodeReclaim.
 
-Power commands are already blocked from the moment the annotations are written (see `SlotSnapshot.is_reclaimed`). A malformed
-reason or timestamp never prevents the reclaim. See docs/design/reclaim.md.
+Power commands are already blocked from the moment the annotations are written (see `SlotSnapshot.is_reclaimed`).
+A malformed reason or timestamp never prevents the reclaim. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -129,8 +129,8 @@ class ReclaimRequestReconciler:
     def _warn_unhandled(self, node: CoreNode, reclaim_request: ReclaimRequest) -> None:
         """Warn that no slot or ScheduledMachine handles the request. The annotations stay on the node."""
         message = (
-            f"the request to give the machine back ({reclaim_request.reason}) is not followed: no slot or ScheduledMachine with "
-            "killIfCommands stands for this node"
+            f"the request to give the machine back ({reclaim_request.reason}) is not followed: no slot or "
+            "ScheduledMachine with killIfCommands stands for this node"
         )
         self._events.event(
             node,

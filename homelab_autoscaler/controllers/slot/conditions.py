@@ -70,7 +70,10 @@ def _invalid_slot_condition(
     slot = snapshot.slot
     if snapshot.unsupported_spec:
         consequence = "counts as on" if slot.spec.unsupported_reason else "is left as it is"
-        message = f"{snapshot.unsupported_spec}, so the machine {consequence}: run the newer manager again, or change the field"
+        message = (
+            f"{snapshot.unsupported_spec}, so the machine {consequence}: run the newer manager again, or change the "
+            "field"
+        )
         return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
     older_slot = find_older_slot(slot, node_slots)
     if older_slot is not None:
@@ -83,8 +86,8 @@ def _invalid_slot_condition(
         )
     if snapshot.namespace_conflict:
         message = (
-            f"spec.kubernetesNodeName: {snapshot.namespace_conflict}: one slot per node, change one of the two. If that one is gone: "
-            f"kubectl label node {snapshot.node_name} {names.LABEL_NAMESPACE}-"
+            f"spec.kubernetesNodeName: {snapshot.namespace_conflict}: one slot per node, change one of the two. If "
+            f"that one is gone: kubectl label node {snapshot.node_name} {names.LABEL_NAMESPACE}-"
         )
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNameTaken", message)
     taint_conflict = next(conflicting_taints(slot, group), None)
@@ -141,7 +144,8 @@ def exhausted_condition(snapshot: SlotSnapshot, settings: Settings) -> Condition
         SlotCondition.EXHAUSTED,
         True,
         "BootsFailed",
-        f"{last_claim.attempt} boots failed in a row, the last with {last_claim.reason}: {retry_hint}claim it by hand to try at once",
+        f"{last_claim.attempt} boots failed in a row, the last with {last_claim.reason}: {retry_hint}claim it by hand "
+        "to try at once",
     )
 
 
@@ -190,8 +194,8 @@ def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     if snapshot.identity.shared_ids:
         if snapshot.identity.machine_id_shared and snapshot.has_machine_owner:
             message = (
-                f"{snapshot.identity.shared_ids}: an agent that is told the wrong one's name would ask for that machine. Give "
-                "each system an id of its own"
+                f"{snapshot.identity.shared_ids}: an agent that is told the wrong one's name would ask for that "
+                "machine. Give each system an id of its own"
             )
             changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "AgentMayErr", message))
         else:
@@ -209,8 +213,8 @@ def renamed_node_condition(snapshot: SlotSnapshot, slots_for_node: Callable[[str
     if not name or slots_for_node(name):
         return None
     message = (
-        f'spec.kubernetesNodeName is "{snapshot.slot.spec.kubernetes_node_name}", and the machine runs as node "{name}", '
-        "which no slot names, so it may stay on: give the slot that name, or the machine its old one"
+        f'spec.kubernetesNodeName is "{snapshot.slot.spec.kubernetes_node_name}", and the machine runs as node '
+        f'"{name}", which no slot names, so it may stay on: give the slot that name, or the machine its old one'
     )
     return new_condition(SlotCondition.NEEDS_HUMAN, True, "NodeRenamed", message)
 

@@ -181,7 +181,8 @@ class JobClient:
             True while any such pod exists. No other operation may start on the slot until then.
         """
         slot_selector = f"{names.LABEL_NODE}={label_value(slot.name, slot.uid)}"
-        selector = f"{slot_selector},{names.LABEL_JOB_TYPE} in ({','.join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE}))})"
+        job_types = ",".join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE}))
+        selector = f"{slot_selector},{names.LABEL_JOB_TYPE} in ({job_types})"
         pods = self._client.list(Pod, slot.namespace, label_selector=selector).items
         running = [pod for pod in pods if pod.status.phase not in {"Succeeded", "Failed"}]
         if not running:

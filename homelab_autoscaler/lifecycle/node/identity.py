@@ -223,7 +223,10 @@ class MachineIdentifier:
         if matching_slot is None or matching_slot.uid == slot.uid:
             return IdentityCheck(shared_ids=shared_message, machine_id_shared=machine_id_shared)
         matching_slot_node = self.get_node(matching_slot.spec.kubernetes_node_name)
-        message = f"node {node.name} is the machine of slot {matching_slot.namespace}/{matching_slot.name}, by {' and '.join(reported.values)}"
+        message = (
+            f"node {node.name} is the machine of slot {matching_slot.namespace}/{matching_slot.name}, by "
+            f"{' and '.join(reported.values)}"
+        )
         state = "is silent" if matching_slot_node is not None else "is not there"
         if matching_slot_node is not None and not _has_no_heartbeat(matching_slot_node):
             third_slot = self._other_slot_using(matching_slot_node, matching_slot)

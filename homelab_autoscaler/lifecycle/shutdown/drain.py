@@ -250,7 +250,10 @@ class ShutdownDrainer:
         self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError | None, drain_spec: Drain, deadline: datetime
     ) -> DrainWait:
         reason = error.message if error else "its cordon did not hold"
-        message = f"node {node.name} cannot be cordoned: {reason}. It is tried until {format_time(deadline)}: {_describe_deadline_action(drain_spec)}"
+        message = (
+            f"node {node.name} cannot be cordoned: {reason}. It is tried until {format_time(deadline)}: "
+            f"{_describe_deadline_action(drain_spec)}"
+        )
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.CORDON_REFUSED, message)
         self._recorder.event(snapshot.slot, "Warning", events.CORDON_REFUSED, message)
         is_denied = error is not None and error.refused
@@ -267,7 +270,10 @@ class ShutdownDrainer:
                 message = f"{message}; the machine is switched off with what is left there"
                 self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message)
             return None
-        message = f"{message}. It is tried until {format_time(deadline)}: then the machine is switched off with what is left there"
+        message = (
+            f"{message}. It is tried until {format_time(deadline)}: then the machine is switched off with what is left "
+            "there"
+        )
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message)
         return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.finalizer_poll)), (blocked,))
 
@@ -294,5 +300,8 @@ def _blocked_conditions(progress: EvictionProgress, drain_spec: Drain, deadline:
     """Return a `DrainBlocked` condition that lists the blocking pods and the deadline, if there are any."""
     if not progress.blocking_pods:
         return ()
-    message = f"{_summarize(progress.blocking_pods, '; ')}: waited for until {format_time(deadline)}; {_describe_deadline_action(drain_spec)}"
+    message = (
+        f"{_summarize(progress.blocking_pods, '; ')}: waited for until {format_time(deadline)}; "
+        f"{_describe_deadline_action(drain_spec)}"
+    )
     return (new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message),)

@@ -266,8 +266,8 @@ class SlotBackend:
         if machine.deleting or effective is None or effective.uid == machine.uid:
             return None
         text = (
-            f'spec.slotRef.name: slot "{machine.spec.slot_ref.name}" follows ScheduledMachine "{effective.name}", which is '
-            "older: delete one of the two"
+            f'spec.slotRef.name: slot "{machine.spec.slot_ref.name}" follows ScheduledMachine "{effective.name}", '
+            "which is older: delete one of the two"
         )
         return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 

@@ -190,7 +190,7 @@ class ScaleDownStep(LoopStep):
         return sorted(unneeded, key=lambda name: (self._memory.unneeded_since.get(name, now), name))
 
     def _update_candidate_taints(self, snapshot: ClusterSnapshot, unneeded: Sequence[str]) -> None:
-        """Add or remove the deletion candidate taint on a limited number of nodes, looking up each node's group again."""
+        """Add or remove the deletion candidate taint on a limited number of nodes, looking up their groups again."""
         changes = 0
         for node in snapshot.nodes:
             name = objects.name(node)

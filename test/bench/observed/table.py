@@ -26,9 +26,8 @@ def print_table(targets: Mapping[str, Target], headings: Sequence[str], results:
         if not all(key in found for found in results):
             continue
         cells = "".join(f"{format_value(found[key], target.unit):>14}" for found in results)
-        print(
-            f"{target.title:64}{cells}{'-' if target.most is None else f'<= {format_value(target.most, target.unit)}':>14}"
-        )
+        limit = "-" if target.most is None else f"<= {format_value(target.most, target.unit)}"
+        print(f"{target.title:64}{cells}{limit:>14}")
 
 
 def format_value(value: float, unit: str) -> str:

@@ -151,8 +151,8 @@ class TestDrain:
         assert condition_details(cluster, "DrainBlocked") == (
             "CordonRefused",
             (
-                f"node node-m cannot be cordoned: {RBAC_DENIAL.message}. It is tried until 2026-03-04T09:01:20Z: then what "
-                "is left there is deleted, as far as the API server allows, and the machine is switched off"
+                f"node node-m cannot be cordoned: {RBAC_DENIAL.message}. It is tried until 2026-03-04T09:01:20Z: then "
+                "what is left there is deleted, as far as the API server allows, and the machine is switched off"
             ),
         )
         run_to(cluster, 21)

@@ -35,9 +35,8 @@ class SteppedClock(SystemClock):
 
 def bearer(installed, account):
     installed.kubectl("create", "serviceaccount", account, "-n", OPERATOR_NAMESPACE)
-    return {
-        "Authorization": f"Bearer {installed.kubectl('create', 'token', account, '-n', OPERATOR_NAMESPACE).stdout.strip()}"
-    }
+    token = installed.kubectl("create", "token", account, "-n", OPERATOR_NAMESPACE).stdout.strip()
+    return {"Authorization": f"Bearer {token}"}
 
 
 def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):

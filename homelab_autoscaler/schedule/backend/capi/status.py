@@ -72,8 +72,8 @@ def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now
         )
     if objects.node is None:
         text = (
-            f'node {objects.node_name} of Machine "{capi_machine.name}" is not one of this cluster: the schedule is followed, '
-            "and Cluster API drains the node"
+            f'node {objects.node_name} of Machine "{capi_machine.name}" is not one of this cluster: the schedule is '
+            "followed, and Cluster API drains the node"
         )
         return _condition(None, MachineReason.WORKLOAD_CLUSTER, text)
     if observed_power(objects.node) is not PowerState.ON:

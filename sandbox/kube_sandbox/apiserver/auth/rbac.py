@@ -287,5 +287,8 @@ def forbidden_error(user: User, action: AuthorizationAttributes) -> ApiStatusErr
     if action.path:
         return failure(403, "Forbidden", f'forbidden: User "{user.name}" cannot {action.verb} path "{action.path}"', {})
     scope = f'in the namespace "{action.namespace}"' if action.namespace else "at the cluster scope"
-    message = f'User "{user.name}" cannot {action.verb} resource "{action.full_resource}" in API group "{action.group}" {scope}'
+    message = (
+        f'User "{user.name}" cannot {action.verb} resource "{action.full_resource}" in API group "{action.group}" '
+        f"{scope}"
+    )
     return forbidden(action.resource, action.group, action.name, message)

@@ -279,7 +279,7 @@ class WriteHandler:
 
     @staticmethod
     def _reset_read_only_fields(call: ApiCall, new: JsonObject, old: JsonObject) -> JsonObject:
-        """Discard what the request cannot change: the spec through /status, and the status through the main resource."""
+        """Discard what the request cannot change: the spec through /status, the status through the main resource."""
         resource = call.resource
         if call.target.subresource == "status":
             if resource.custom:

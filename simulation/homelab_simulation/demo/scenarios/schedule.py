@@ -94,7 +94,8 @@ class ScheduleScenario(Scenario):
             "kubectl get scheduledmachines -o wide",
             f"homelab-autoscaler schedule {workstation.NAME} --extend 2h   # have it now, for two hours",
             f"homelab-autoscaler explain {workstation.NAME}",
-            f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {outcome.endpoints.server}/sandbox/clock   # the next evening',
+            f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {outcome.endpoints.server}/sandbox/clock   # the next '
+            "evening",
         )
 
     def _create_objects(self, client: Client, endpoints: SandboxEndpoints, opens: datetime) -> None:

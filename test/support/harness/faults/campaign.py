@@ -204,8 +204,10 @@ def main() -> int:
     _write_line("plans / failed / seconds\n" + "\n".join(format_table(results)))
     failing = [item for item in results if item.failed]
     untriggered = [item for item in results if not item.result.triggered]
-    _write_line(f"\n{len(results)} plans, {len(failing)} failed, {len(untriggered)} did not trigger, "
-          f"{time.monotonic() - started:.0f} s; detected by: {dict(_count_by_detector(failing)) or 'nothing'}")  # fmt: skip
+    _write_line(
+        f"\n{len(results)} plans, {len(failing)} failed, {len(untriggered)} did not trigger, "
+        f"{time.monotonic() - started:.0f} s; detected by: {dict(_count_by_detector(failing)) or 'nothing'}"
+    )
     for item in failing:
         repeats = item.retry is not None and bool(item.retry.problems)
         _write_line(f"\n{item.scenario}, {'repeats' if repeats else 'does not repeat'}: {item.result}")

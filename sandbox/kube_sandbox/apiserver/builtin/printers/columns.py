@@ -192,9 +192,8 @@ def _hpa_targets(body: JsonObject, _now: datetime) -> str:
         kind = metric["type"][0].lower() + metric["type"][1:]
         current = value_at(reported[index], f"{kind}.current") if index < len(reported) else None
         name = f"{metric[kind]['name']}: " if "name" in metric.get(kind, {}) else ""
-        targets.append(
-            f"{name}{_format_metric(current, '<unknown>')}/{_format_metric(value_at(metric, f'{kind}.target'), '<auto>')}"
-        )
+        target = value_at(metric, f"{kind}.target")
+        targets.append(f"{name}{_format_metric(current, '<unknown>')}/{_format_metric(target, '<auto>')}")
     joined = ", ".join(targets[:2]) or NONE
     return f"{joined} + {len(targets) - 2} more..." if len(targets) > 2 else joined
 
