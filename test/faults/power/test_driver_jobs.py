@@ -189,7 +189,7 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, form, way, killed):
     def is_job_creation(method, target, _):
         return method == "POST" and target.endswith("/jobs")
 
-    injection = RequestHook(cluster, made, action=lambda: retarget_slot(cluster, form, way), kills=killed)
+    injection = RequestHook(cluster, is_job_creation, action=lambda: retarget_slot(cluster, form, way), kills=killed)
     if claim is not None:
         cluster.delete_claim(claim)
     else:

@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
 def fast_polling(monkeypatch):
     """Shorten the poll interval, because Machines are not watched and this test runs in real time."""
     for module in (capi, delete):
-        monkeypatch.setattr(module, "POLL", timedelta(seconds=0.5))
+        monkeypatch.setattr(module, "POLL_INTERVAL", timedelta(seconds=0.5))
 
 
 @pytest.fixture

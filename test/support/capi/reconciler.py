@@ -80,7 +80,7 @@ class BackendReconciler:
         outcome = None
         if step in {ScheduleAction.END, ScheduleAction.FINISH_REMOVAL, ScheduleAction.REMOVE, ScheduleAction.KILL}:
             started = machine.status.shutdown_started_at or now.replace(microsecond=0)
-            outcome = self._backend.end(machine, observed, self._ending(machine, observed, step, started), now)
+            outcome = self._backend.remove(machine, observed, self._ending(machine, observed, step, started), now)
             if step is ScheduleAction.REMOVE and outcome.done:
                 outcome = self._backend.clean_up(machine, observed, now)
                 if outcome.done:

@@ -20,7 +20,7 @@ DOCUMENTED_ENUMS = (
     MachineCondition,
     MachineReason,
 )
-REPORTING_PACKAGES = ("claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+REPORTING_PACKAGES = ("slot", "energy", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
 
 
 def parse_sources():
@@ -40,11 +40,11 @@ def event_reasons(path, tree):
 
 
 def condition_reasons(tree):
-    """Yield (condition type, reason) for each `condition` call that has both as literals."""
+    """Yield (condition type, reason) for each `new_condition` call that has both as literals."""
     for node in ast.walk(tree):
         match node:
             case ast.Call(
-                func=ast.Name(id="condition"),
+                func=ast.Name(id="new_condition"),
                 args=[ast.Attribute(attr=kind, value=ast.Name(id=enum_name)), _, ast.Constant(value=str(text)), *_],
             ) if enum_name.endswith("Condition"):
                 (member,) = {
@@ -120,7 +120,7 @@ def test_the_index_lists_every_page():
 
 def test_scan_detects_condition_and_event_reasons():
     tree = ast.parse(
-        "condition(SlotCondition.UNKNOWN_GROUP, True, 'NoGroupLabel', 'text')\n"
+        "new_condition(SlotCondition.UNKNOWN_GROUP, True, 'NoGroupLabel', 'text')\n"
         "recorder.event(slot, 'Normal', 'Hello', 'text')"
     )
     assert list(condition_reasons(tree)) == [("UnknownGroup", "NoGroupLabel")]

@@ -12,7 +12,7 @@ from importlib.resources import files
 
 import pytest
 
-DECISION_PACKAGES = ("phase", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+DECISION_PACKAGES = ("phase", "slot", "energy", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
 
 HISTORY = {
     "recent_transitions",
@@ -75,7 +75,7 @@ READABLE_CONDITIONS = {
             "POWER",
             "REFUSED",
             "SHARED_PROVIDER_ID",
-            "kind",  # a loop variable in the claim status writer
+            "condition_type",  # a loop variable in the claim status writer
         ),
         "the writer checks whether it has already reported the condition",
     ),
@@ -198,7 +198,7 @@ def condition_reads(tree):
         match node:
             case ast.Call(func=ast.Attribute(attr="condition"), args=[operand]):
                 yield from condition_constants(operand)
-            case ast.Call(func=ast.Name(id="holds"), args=[_, operand]):
+            case ast.Call(func=ast.Name(id="is_condition_true"), args=[_, operand]):
                 yield from condition_constants(operand) if isinstance(operand, ast.Attribute) else [last_name(operand)]
             case ast.Compare(comparators=[operand]):
                 yield from condition_constants(operand)
@@ -229,10 +229,10 @@ def method_calls(tree):
 
 
 def claim_transitions(tree):
-    """Yield the target phase of each call that moves a claim."""
+    """Yield the target phase of each call that changes the phase of a claim."""
     for node in ast.walk(tree):
         match node:
-            case ast.Call(func=ast.Attribute(attr="move"), args=[_, ast.Attribute(attr=phase), *_]):
+            case ast.Call(func=ast.Attribute(attr="transition"), args=[_, ast.Attribute(attr=phase), *_]):
                 yield phase
 
 
@@ -342,8 +342,8 @@ def test_scan_detects_status_reads(code, seen):
     ("code", "seen"),
     [
         ("if claim.condition(ClaimCondition.READY) or node.condition('Ready'): pass", ["READY"]),
-        ("if holds(claim, ClaimCondition.NEEDS_HUMAN): pass", ["NEEDS_HUMAN"]),
-        ("[kind for kind in KINDS if holds(claim, kind)]", ["kind"]),
+        ("if is_condition_true(claim, ClaimCondition.NEEDS_HUMAN): pass", ["NEEDS_HUMAN"]),
+        ("[kind for kind in KINDS if is_condition_true(claim, kind)]", ["kind"]),
         ("next(entry for entry in conditions if entry.type == SlotCondition.EXHAUSTED)", ["EXHAUSTED"]),
         ("changes.append(condition(SlotCondition.USABLE, True, 'NodeUsable'))", []),
     ],

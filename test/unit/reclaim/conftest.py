@@ -64,12 +64,12 @@ class RunningWatcher:
     def __init__(self, config, **options):
         self.matches, self.ignored, self.dropped_patterns, self.heartbeats = [], [], [], []
         self.watcher = ProcessWatcher(
-            options.pop("belonging", None) or ProcessFilter(),
+            options.pop("process_filter", None) or ProcessFilter(),
             lambda process, pattern: self.matches.append((process.pid, pattern)),
             on_ignored=lambda process, pattern, why: self.ignored.append((process.pid, pattern, why)),
             on_pattern_dropped=lambda part, daemon: self.dropped_patterns.append((part, daemon)),
             on_healthy=lambda: self.heartbeats.append(self.watcher.source),
-            **{"rests": False, **options},
+            **{"pause_on_match": False, **options},
         )
         self.watcher.configure(config)
         self._thread = threading.Thread(target=self.watcher.run, daemon=True)

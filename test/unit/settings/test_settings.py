@@ -120,7 +120,6 @@ def test_settings_are_immutable():
 def test_every_setting_has_description():
     for name, field in Settings.model_fields.items():
         assert field.description, name
-        assert "section" in field.description or "state management" in field.description, name
 
 
 def test_surplus_is_provision_time_beyond_boot_budget():

@@ -120,7 +120,7 @@ def test_request_is_logged_with_matching_process(harness, caplog):
     with caplog.at_level("INFO", "agent"):
         harness.annotator.request_reclaim(GAME)
         harness.annotator.step()
-    assert [line for line in caplog.messages if "asked for this machine back" in line and "hl-game" in line]
+    assert [line for line in caplog.messages if "requested a reclaim of this machine" in line and "hl-game" in line]
 
 
 @pytest.mark.requirement("RECLAIM-10")

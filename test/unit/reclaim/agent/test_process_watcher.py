@@ -120,7 +120,7 @@ def test_zombie_process_is_ignored(watch_for, start_process, make_program, event
 @pytest.mark.requirement("RECLAIM-5")
 def test_watcher_pauses_after_match_until_resumed(watch_for, start_process, make_program, eventually):
     name = f"hl-{os.getpid()}"  # Use a unique name, so that a process of a parallel test cannot match.
-    with watch_for(name, rests=True) as running:
+    with watch_for(name, pause_on_match=True) as running:
         first = start_process(make_program(name), "600")
         eventually(lambda: running.matches)
         eventually(lambda: running.watcher.source == "nothing")
@@ -144,7 +144,7 @@ def test_watcher_polls_during_process_storm_and_still_matches(
 ):
     storm = "i=0; while [ $i -lt 5000 ]; do /bin/true; i=$((i+1)); done"
     pace = WatcherTuning(max_event_rate=20, overload_tolerance=0.5, fallback_duration=0.2)
-    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), pace=pace) as running:
+    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), tuning=pace) as running:
         sources = set()
         noise = start_process("/bin/sh", "-c", storm)
         eventually(lambda: sources.add(running.watcher.source) or "polling" in sources)
@@ -171,7 +171,7 @@ def test_event_buffer_overflow_triggers_full_scan(
             return kernel_events.EventBatch(frozenset(), 0, lost=False)
 
     monkeypatch.setattr(process_watcher, "KernelEvents", Slow)
-    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), pace=WatcherTuning(max_event_rate=10**9)) as running:
+    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), tuning=WatcherTuning(max_event_rate=10**9)) as running:
         subprocess.run(["/bin/sh", "-c", "for i in $(seq 100); do /bin/true; done"], check=True)
         game = start_process(make_program("hl-game"), "600")  # The socket buffer is full, so this event is lost.
         may_read.set()
@@ -202,11 +202,11 @@ def test_watcher_still_matches_when_event_source_stops_delivering(
             os.close(self._end)
 
     monkeypatch.setattr(process_watcher, "KernelEvents", Silent)
-    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), pace=WatcherTuning(check_interval=0.05)) as running:
+    with watch_with_config(AgentConfig((b"hl-game",), (), 0.02), tuning=WatcherTuning(check_interval=0.05)) as running:
         game = start_process(make_program("hl-game"), "600")
         eventually(lambda: (game.pid, "hl-game") in running.matches)
 
 
 def test_watcher_reports_liveness_periodically(watch_for, eventually):
-    with watch_for("hl-game", pace=WatcherTuning(check_interval=0.01)) as running:
+    with watch_for("hl-game", tuning=WatcherTuning(check_interval=0.01)) as running:
         eventually(lambda: running.heartbeats.count(watch_for.source) > 2)

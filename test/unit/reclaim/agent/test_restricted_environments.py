@@ -11,27 +11,27 @@ import pytest
 
 PROGRAM = """
 import os, sys, subprocess
-from homelab_autoscaler.reclaim.agent.belonging import Belonging
-from homelab_autoscaler.reclaim.agent.config import Config
-from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, NoEventsError
-from homelab_autoscaler.reclaim.agent.lookout import Lookout
+from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
+from homelab_autoscaler.reclaim.agent.config import AgentConfig
+from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, EventsUnavailableError
+from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
 if "nobody" in sys.argv and os.geteuid() == 0:  # After the imports, which this user may not be able to read.
     os.setgroups([]), os.setgid(65534), os.setuid(65534)
 try:
     KernelEvents().close()
     print("events")
-except NoEventsError as error:
+except EventsUnavailableError as error:
     print("no events:", error)
-print("blind:", Belonging().blindness())
+print("blind:", ProcessFilter().visibility_problem())
 found = []
-def tell(process, pattern):
+def on_match(process, pattern):
     found.append(process.pid)
-    lookout.stop()
-lookout = Lookout(Belonging(), tell)
+    watcher.stop()
+watcher = ProcessWatcher(ProcessFilter(), on_match)
 name = f"game-{os.urandom(8).hex()}"  # Unique, because other tests' processes are visible too.
-lookout.arm(Config((), (name.encode(),), 0.02))
+watcher.configure(AgentConfig((), (name.encode(),), 0.02))
 game = subprocess.Popen([name, "600"], executable="/bin/sleep")
-lookout.run()
+watcher.run()
 game.kill()
 print("found:", found == [game.pid])
 """
