@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "proto"
 PACKAGE = "homelab_api/externalgrpc"
 OUTPUT = ROOT / "api" / PACKAGE
-PACKAGE_DOC = '"""Generated from proto/ by hack/generate_proto.py; never edited by hand."""\n'
+PACKAGE_DOC = '"""Generated from proto/ by hack/generate_proto.py. Do not edit the generated files."""\n'
 
 
 def generate(target: Path) -> dict[str, str]:

@@ -81,8 +81,8 @@ def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_an
     claim = recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
     before = cluster.plane.server.store.revision
     recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
-    recorder.conditions(claim, *claim.status.conditions)
-    recorder.seed(recorder.seed(claim, 2), 3)
+    recorder.set_conditions(claim, *claim.status.conditions)
+    recorder.set_attempt(recorder.set_attempt(claim, 2), 3)
     assert cluster.plane.server.store.revision == before + 1, "only the first attempt number is written"
     assert cluster.refetch(claim).status.attempt == 2
     assert transition_events(cluster, claim) == ["ClaimBooting"]
@@ -93,9 +93,9 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
     claim, recorder = claim_and_recorder
 
     def set_ready(claim, *, status, reason):
-        return recorder.conditions(claim, new_condition(ClaimCondition.READY, status, reason))
+        return recorder.set_conditions(claim, new_condition(ClaimCondition.READY, status, reason))
 
-    claim = recorder.conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
+    claim = recorder.set_conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
     claim = set_ready(claim, status=False, reason="A")
     since = claim.condition(ClaimCondition.READY).last_transition_time
     cluster.run(10)

@@ -226,7 +226,7 @@ def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime
     cluster.start(vacant_since=stopped_at)
     cluster.run(1)
     absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
-    assert [(entry.retry_at - entry.start).total_seconds() for entry in absences] == [away] * recorded
+    assert [(entry.until - entry.start).total_seconds() for entry in absences] == [away] * recorded
 
 
 @pytest.mark.parametrize("story", [_reclaim_machine, _abandon_machine])

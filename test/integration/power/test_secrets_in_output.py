@@ -124,17 +124,17 @@ LEAKING_DRIVER = """
 import logging, os, sys, threading
 from homelab_autoscaler.power import run
 
-def carry_out(order, tools):
-    password = tools.secret("device", "password")
+def execute_request(request, context):
+    password = context.secret("device", "password")
     print(password)
     logging.warning("login with %r", password)
     thread = threading.Thread(target=int, args=(password,))
     thread.start()
     thread.join()
-    return run.Exit.REFUSED, password
+    return run.ExitCode.REJECTED, password
 
-run.carry_out = carry_out
-sys.exit(run.main(os.environ, asks=True))
+run.execute_request = execute_request
+sys.exit(run.main(os.environ, query_only=True))
 """
 
 

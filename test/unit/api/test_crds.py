@@ -84,9 +84,7 @@ def printer_columns(kind, *, wide):
 
 @pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
 def test_committed_crds_are_up_to_date():
-    assert load_script("generate_crds").limit_mismatch_conditions() == [], (
-        "run hack/generate_crds.py and commit what it writes"
-    )
+    assert load_script("generate_crds").differing() == [], "run hack/generate_crds.py and commit what it writes"
 
 
 def test_largest_crd_fits_in_last_applied_annotation():
@@ -98,10 +96,10 @@ def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):
     generator = load_script("generate_crds")
     monkeypatch.setattr(generator, "TARGET", tmp_path)
     assert generator.main() == 0
-    assert generator.limit_mismatch_conditions() == []
+    assert generator.differing() == []
     (tmp_path / "infra.homecluster.dev_nodes.yaml").write_text("kind: Other\n")
     (tmp_path / "infra.homecluster.dev_gone.yaml").write_text("kind: Gone\n")
-    assert generator.limit_mismatch_conditions() == [
+    assert generator.differing() == [
         "infra.homecluster.dev_gone.yaml",
         "infra.homecluster.dev_nodes.yaml",
     ]
@@ -109,7 +107,7 @@ def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):
     assert generator.main() == 1
     monkeypatch.setattr("sys.argv", ["generate_crds.py"])
     assert generator.main() == 0
-    assert generator.limit_mismatch_conditions() == []
+    assert generator.differing() == []
 
 
 def test_generated_yaml_matches_definitions():

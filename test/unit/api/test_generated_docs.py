@@ -28,14 +28,14 @@ def generator():
 
 @pytest.mark.requirement("CHANGE-5", "CHANGE-9")
 def test_committed_docs_are_up_to_date(generator):
-    assert generator.limit_mismatch_conditions() == [], "run hack/generate_docs.py and commit what it writes"
+    assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
 
 
 def test_generator_check_detects_stale_page(generator, tmp_path, monkeypatch):
     monkeypatch.setattr(generator, "DOCS", tmp_path)
     monkeypatch.setattr("sys.argv", ["generate_docs.py"])
     assert generator.main() == 0
-    assert generator.limit_mismatch_conditions() == []
+    assert generator.differing() == []
     (tmp_path / "input-law.md").write_text("by hand\n")
     monkeypatch.setattr("sys.argv", ["generate_docs.py", "--check"])
     assert generator.main() == 1
@@ -72,8 +72,8 @@ def test_schedule_table_page_lists_every_rule_and_input(generator):
 
 def test_field_description_comes_from_attribute_docstring():
     described = field_descriptions(Group.model_fields["status"].annotation)
-    assert described["slots"] == "Slots whose label names the pool."
-    assert described["on"] == "Machines whose kubelet speaks, Ready or not: they are on."
+    assert described["slots"] == "Number of slots in the pool."
+    assert described["on"] == "Number of machines with a kubelet heartbeat, whether Ready or not."
 
 
 def test_api_reference_lists_every_label_annotation_and_taint(generator):

@@ -20,7 +20,17 @@ DOCUMENTED_ENUMS = (
     MachineCondition,
     MachineReason,
 )
-REPORTING_PACKAGES = ("slot", "energy", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+REPORTING_PACKAGES = (
+    "slot",
+    "energy",
+    "claim",
+    "lifecycle",
+    "controllers",
+    "provider",
+    "webhook",
+    "schedule",
+    "reclaim",
+)
 
 
 def parse_sources():

@@ -12,7 +12,18 @@ from importlib.resources import files
 
 import pytest
 
-DECISION_PACKAGES = ("phase", "slot", "energy", "claim", "lifecycle", "controllers", "provider", "webhook", "schedule", "reclaim")
+DECISION_PACKAGES = (
+    "phase",
+    "slot",
+    "energy",
+    "claim",
+    "lifecycle",
+    "controllers",
+    "provider",
+    "webhook",
+    "schedule",
+    "reclaim",
+)
 
 HISTORY = {
     "recent_transitions",

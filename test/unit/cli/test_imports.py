@@ -69,7 +69,7 @@ def test_agent_startup_loads_no_large_library(tmp_path):
     assert loaded & large == set()
 
 
-@pytest.mark.parametrize("module", ["cli.status", "power.run", "power.drivers.redfish", "runtime.manager"])
+@pytest.mark.parametrize("module", ["cli.commands.status", "power.run", "power.drivers.redfish", "runtime.manager"])
 def test_short_lived_commands_do_not_load_the_http_server(module):
     code = f"import sys, homelab_autoscaler.{module}; sys.exit('aiohttp' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], timeout=60, check=True)

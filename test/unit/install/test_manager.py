@@ -78,9 +78,7 @@ def container():
 
 @pytest.mark.requirement("CHANGE-14")
 def test_committed_roles_are_up_to_date():
-    assert load_hack_script("generate_rbac").limit_mismatch_conditions() == [], (
-        "run hack/generate_rbac.py and commit what it writes"
-    )
+    assert load_hack_script("generate_rbac").differing() == [], "run hack/generate_rbac.py and commit what it writes"
 
 
 def test_generator_detects_stale_role(monkeypatch, tmp_path):
@@ -90,9 +88,9 @@ def test_generator_detects_stale_role(monkeypatch, tmp_path):
     assert generator.main() == 1
     monkeypatch.setattr("sys.argv", ["generate_rbac.py"])
     assert generator.main() == 0
-    assert generator.limit_mismatch_conditions() == []
+    assert generator.differing() == []
     (tmp_path / "config" / "rbac" / "role.yaml").write_text("rules: []\n")
-    assert generator.limit_mismatch_conditions() == ["config/rbac/role.yaml"]
+    assert generator.differing() == ["config/rbac/role.yaml"]
 
 
 def shipped_rules():

@@ -87,7 +87,7 @@ def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, cla
     for text in messages:
         assert not re.search(r"\b(off|gone|silent)\b", text, re.IGNORECASE), text
     slot = Node.from_json({**found.slot.to_json(), "status": {"phase": "off", "powerState": "off"}})
-    seen = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claim_kinds)
+    seen = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claims)
     [view] = summarize_slots(seen)
     assert view.power in {KnownPower.ON, KnownPower.NOT_READY}
     assert [machine.power for machine in powered_on_machines(seen)] == [ON]

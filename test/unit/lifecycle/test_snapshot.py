@@ -384,7 +384,7 @@ def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, del
     slot = slot_with(make, lent=False if handled else None, spec={"killIfCommands": ["game"]})
     snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
     assert snapshot.is_returning is (deleted and handled)
-    assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).returning
+    assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).is_returning
 
 
 @pytest.mark.parametrize(

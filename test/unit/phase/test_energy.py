@@ -35,7 +35,7 @@ def record_state(slot, state, at, time_zone="UTC", **seen):
         at,
         state,
         zone=load_zone(time_zone),
-        **{"tariff": Tariff(), "led_since": NOON, "running": state is EnergyState.ON, **seen},
+        **{"tariff": Tariff(), "leader_since": NOON, "running": state is EnergyState.ON, **seen},
     )
     fields = record_energy(slot, observation)
     return slot.model_copy(update={"status": SlotStatus.model_validate(fields)}) if fields else slot
@@ -57,11 +57,11 @@ def recorded_days(slot):
 )
 def test_day_length_follows_daylight_saving_time(place, date, hours):
     ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(place)).astimezone(UTC)
-    on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, place, first_joules=0)
+    on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, place, startup_joules=0)
     today = slot_energy(on, pool(timeZone=place), ends).periods[EnergyPeriod.TODAY]
     assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "declared")
     assert slot_energy(on, pool(timeZone=place), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
-    written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, place, last_joules=1_000_003))
+    written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, place, shutdown_joules=1_000_003))
     assert [(day["onSeconds"], day["measured"]) for day in written if day["date"] == date] == [(hours * 3600, True)]
     assert sum(day["joules"] for day in written) == 1_000_003
 
@@ -102,9 +102,9 @@ def test_boot_counts_from_job_unsuspend_if_known(released, hours):
     ids=["increased", "reset", "small drop", "false zero", "another plug"],
 )
 def test_implausible_meter_readings_fall_back_to_estimate(first, last, kwh, source):
-    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, first_joules=round(first * 3.6e6))
+    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, startup_joules=round(first * 3.6e6))
     used = slot_energy(
-        record_state(on, EnergyState.OFF, NOON + HOUR, last_joules=round(last * 3.6e6)), None, NOON + HOUR
+        record_state(on, EnergyState.OFF, NOON + HOUR, shutdown_joules=round(last * 3.6e6)), None, NOON + HOUR
     )
     assert (used.kwh_total, used.periods[EnergyPeriod.TODAY].source) == (kwh, source)
 
@@ -144,7 +144,7 @@ def test_full_record_survives_a_json_round_trip():
     for number in range(33 * 3):
         at = NOON + (number + chance.random()) * 8 * HOUR
         slot = record_state(
-            slot, list(EnergyState)[number % 3], at, first_joules=0, last_joules=chance.randrange(10**7)
+            slot, list(EnergyState)[number % 3], at, startup_joules=0, shutdown_joules=chance.randrange(10**7)
         )
     body = slot.status.to_json()
     assert len(body["energy"]["days"]) == 31
@@ -240,9 +240,9 @@ def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, la
 def test_energy_of_a_claim_is_the_same_before_and_after_power_off(make, watts, status, meter, expected):
     claim, on = (
         make.claim(phase="ready", **status),
-        record_state(new_slot(**watts), EnergyState.ON, NOON, first_joules=0),
+        record_state(new_slot(**watts), EnergyState.ON, NOON, startup_joules=0),
     )
-    off = record_state(on, EnergyState.OFF, at(100), last_joules=meter)
+    off = record_state(on, EnergyState.OFF, at(100), shutdown_joules=meter)
     for used in (claim_energy(claim, on, [], at(100), meter), claim_energy(claim, off, [], at(150))):
         assert (used and (used.on_seconds, used.joules, used.source)) == expected
     assert claim_energy(claim, new_slot(**watts), [], at(100)) is None
@@ -255,12 +255,12 @@ def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
 
     cheap, dear = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
     slot = record_state(new_slot(idle=100, standby=10), EnergyState.OFF, NOON, tariff=cheap)
-    slot = record_state(slot, EnergyState.ON, at(100), tariff=dear, first_joules=0)
+    slot = record_state(slot, EnergyState.ON, at(100), tariff=dear, startup_joules=0)
     assert counters(slot) == (0, 0, 1000, 9000, 100)
-    slot = record_state(slot, EnergyState.OFF, at(200), last_joules=30_000)
+    slot = record_state(slot, EnergyState.OFF, at(200), shutdown_joules=30_000)
     assert counters(slot) == (100, 30_000, 1000, 9000, 30_100)
     assert counters(record_state(slot, EnergyState.ON, at(300))) == (100, 30_000, 2000, 18_000, 30_100)
-    assert counters(record_state(slot, EnergyState.ON, at(300), tariff=cheap, led_since=at(250))) == (
+    assert counters(record_state(slot, EnergyState.ON, at(300), tariff=cheap, leader_since=at(250))) == (
         0,
         0,
         500,
@@ -285,7 +285,7 @@ def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(rele
         ({"running": False}, None),
         ({"running": False, "released": NOON}, "declared"),
         ({"reading_due": True}, None),
-        ({"first_joules": 0}, "measured"),
+        ({"startup_joules": 0}, "measured"),
     ],
 )
 def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(seen, source):
@@ -316,9 +316,9 @@ def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():
     ]
 
 
-@pytest.mark.parametrize(("first_joules", "total"), [(None, 1), (0, 0)])
-def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(first_joules, total):
-    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, first_joules=first_joules)
+@pytest.mark.parametrize(("startup_joules", "total"), [(None, 1), (0, 0)])
+def test_total_includes_a_running_session_only_if_no_meter_reading_is_pending(startup_joules, total):
+    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, startup_joules=startup_joules)
     assert slot_energy(on, None, NOON + HOUR).kwh_total == pytest.approx(total, abs=0.01)
 
 

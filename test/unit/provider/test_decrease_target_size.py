@@ -28,7 +28,7 @@ def populate(world, *phases):
 @pytest.mark.parametrize("delta", [0, 1])
 def test_non_negative_delta_is_rejected(env, delta):
     populate(env, "pending")
-    assert decrease_error(env, delta).cause is ErrorCode.INVALID_ARGUMENT
+    assert decrease_error(env, delta).code is ErrorCode.INVALID_ARGUMENT
 
 
 @pytest.mark.requirement("CLAIM-202", "STATE-69")
@@ -62,8 +62,8 @@ def test_full_delta_of_a_timed_out_scale_up_cancels_only_unregistered_claims(env
 def test_call_is_rejected_when_no_claim_can_be_cancelled(env):
     populate(env, "ready", "ready")
     error = decrease_error(env, -1)
-    assert error.cause is ErrorCode.FAILED_PRECONDITION
-    assert '"lab"' in error.text
+    assert error.code is ErrorCode.FAILED_PRECONDITION
+    assert '"lab"' in error.message
     assert env.target() == 2
 
 
@@ -71,7 +71,7 @@ def test_call_is_rejected_when_no_claim_can_be_cancelled(env):
 def test_booting_claim_with_a_registered_node_is_kept(env):
     populate(env, "booting")
     env.node("lab-0", ready="False", created=env.later(60))
-    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
     assert env.target() == 1
 
 
@@ -80,7 +80,7 @@ def test_claim_is_kept_when_its_node_registers_before_the_watch_event(env):
     populate(env, "booting")
     env.watch_paused = True
     env.node("lab-0", ready="False", created=env.later(60))
-    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
     assert env.target() == 1
 
 
@@ -94,7 +94,7 @@ def test_node_from_an_earlier_boot_does_not_protect_a_claim(env):
 def test_pending_claim_of_a_running_machine_is_kept(env):
     populate(env, "pending")
     env.node("lab-0", created=env.later(-3600))
-    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
 
 
 @pytest.mark.requirement("FAULT-88")
@@ -138,7 +138,7 @@ def test_deleting_claim_does_not_count_as_cancelled(env):
     env.claim(other)
     env.scaler.decrease("lab", -1)
     assert env.target() == 0
-    assert decrease_error(env, -1).cause is ErrorCode.FAILED_PRECONDITION
+    assert decrease_error(env, -1).code is ErrorCode.FAILED_PRECONDITION
 
 
 def test_lost_reply_does_not_cancel_an_extra_claim(env):
@@ -151,7 +151,7 @@ def test_lost_reply_does_not_cancel_an_extra_claim(env):
 def test_unreachable_api_server_returns_unavailable(env):
     populate(env, "pending")
     env.store.faults.append(Fault(TransportError("refused"), verb="patch", times=99))
-    assert decrease_error(env, -1).cause is ErrorCode.UNAVAILABLE
+    assert decrease_error(env, -1).code is ErrorCode.UNAVAILABLE
 
 
 def test_target_decreases_before_the_watch_event_arrives(env):

@@ -102,22 +102,22 @@ def test_node_of_another_group_rejects_the_whole_call(env, three_ready):
     foreign = env.slot("elsewhere", "other")
     env.claim(foreign, phase="ready")
     error = delete_error(env, [node_of(three_ready[0]), NodeRef("elsewhere", "")])
-    assert error.cause is ErrorCode.INVALID_ARGUMENT
-    assert '"elsewhere"' in error.text
-    assert '"other"' in error.text
+    assert error.code is ErrorCode.INVALID_ARGUMENT
+    assert '"elsewhere"' in error.message
+    assert '"other"' in error.message
     assert env.target() == 3
 
 
 @pytest.mark.requirement("FAULT-87")
 def test_unknown_node_rejects_the_whole_call(env, three_ready):
     error = delete_error(env, [node_of(three_ready[0]), NodeRef("laptop", "k3s://laptop")])
-    assert error.cause is ErrorCode.NOT_FOUND
-    assert "laptop" in error.text
+    assert error.code is ErrorCode.NOT_FOUND
+    assert "laptop" in error.message
     assert env.target() == 3
 
 
 def test_unknown_instance_id_returns_not_found(env, three_ready):
-    assert delete_error(env, [env.fake_node("k3s://laptop", "unregistered")]).cause is ErrorCode.NOT_FOUND
+    assert delete_error(env, [env.fake_node("k3s://laptop", "unregistered")]).code is ErrorCode.NOT_FOUND
 
 
 def test_unregistered_instance_is_found_by_its_placeholder_id(env):
@@ -271,7 +271,7 @@ def test_concurrent_calls_never_go_below_min_size(env, three_ready):
 def test_call_that_would_go_below_min_size_deletes_nothing(env, three_ready):
     env.group(minSize=2)
     error = delete_error(env, [node_of(claim) for claim in three_ready[:2]])
-    assert "minSize is 2" in error.text
+    assert "minSize is 2" in error.message
     assert env.target() == 3
 
 
@@ -309,8 +309,8 @@ def test_call_succeeds_when_the_reply_to_a_write_is_lost(env, three_ready, verb)
 def test_claim_that_cannot_be_deleted_is_reported_and_does_not_block_others(env, three_ready):
     env.store.faults.append(Fault(ConflictError("modified", status=409), verb="patch", times=3))
     error = delete_error(env, [node_of(claim) for claim in three_ready])
-    assert error.cause is ErrorCode.ABORTED
-    assert three_ready[0].name in error.text
+    assert error.code is ErrorCode.ABORTED
+    assert three_ready[0].name in error.message
     assert env.target() == 1
     env.scaler.delete("lab", [node_of(claim) for claim in three_ready])
     assert env.target() == 0
@@ -318,7 +318,7 @@ def test_claim_that_cannot_be_deleted_is_reported_and_does_not_block_others(env,
 
 def test_failure_to_list_claims_returns_unavailable(env, three_ready):
     env.store.faults.append(Fault(TransportError("refused"), verb="list"))
-    assert delete_error(env, [node_of(three_ready[0])]).cause is ErrorCode.UNAVAILABLE
+    assert delete_error(env, [node_of(three_ready[0])]).code is ErrorCode.UNAVAILABLE
     assert env.target() == 3
 
 

@@ -68,14 +68,14 @@ def test_group_provision_time_overrides_the_default(env, clock):
 def test_non_positive_delta_is_rejected(env, delta):
     env.group()
     env.slots(1)
-    assert increase_error(env, delta).cause is ErrorCode.INVALID_ARGUMENT
+    assert increase_error(env, delta).code is ErrorCode.INVALID_ARGUMENT
     assert env.requested_slots() == []
 
 
 def test_unknown_group_is_named_in_the_error(env):
     error = increase_error(env, 1, "nowhere")
-    assert error.cause is ErrorCode.NOT_FOUND
-    assert '"nowhere"' in error.text
+    assert error.code is ErrorCode.NOT_FOUND
+    assert '"nowhere"' in error.message
 
 
 @pytest.mark.requirement("CLAIM-196", "FAULT-89")
@@ -83,9 +83,9 @@ def test_too_few_free_slots_rejects_the_call_with_a_reason_per_slot(env):
     env.group()
     paused, _ = env.slot("a", paused=True), env.slot("b")
     error = increase_error(env, 2)
-    assert error.cause is ErrorCode.FAILED_PRECONDITION
-    assert "1 of 2 slots are free" in error.text
-    assert f"{paused.name}: it is paused" in error.text
+    assert error.code is ErrorCode.FAILED_PRECONDITION
+    assert "1 of 2 slots are free" in error.message
+    assert f"{paused.name}: it is paused" in error.message
     assert env.requested_slots() == []
 
 
@@ -95,8 +95,8 @@ def test_max_size_is_never_exceeded(env):
     env.slots(4)
     env.scaler.increase("lab", 2)
     error = increase_error(env, 1)
-    assert error.cause is ErrorCode.FAILED_PRECONDITION
-    assert "maxSize is 2" in error.text
+    assert error.code is ErrorCode.FAILED_PRECONDITION
+    assert "maxSize is 2" in error.message
     assert len(env.requested_slots()) == 2
 
 
@@ -104,7 +104,7 @@ def test_deleting_group_does_not_grow(env):
     group = env.group()
     env.slots(1)
     env.store.change(group, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
-    assert "being deleted" in increase_error(env, 1).text
+    assert "being deleted" in increase_error(env, 1).message
 
 
 @pytest.mark.requirement("CLAIM-197")
@@ -190,8 +190,8 @@ def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, why
     before = env.target()
     assert env.pool.view("lab").max_size == before + 1
     error = increase_error(env, 2)
-    assert error.cause is ErrorCode.FAILED_PRECONDITION
-    assert why in error.text
+    assert error.code is ErrorCode.FAILED_PRECONDITION
+    assert why in error.message
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == ["lab-1"]
 
 
@@ -238,7 +238,7 @@ def test_stale_watch_does_not_cause_a_claim_for_a_reclaimed_machine(env):
     (slot,) = env.slots(1)
     env.watch_paused = True
     env.reclaim(slot)
-    assert "its owner has the machine" in increase_error(env, 1).text
+    assert "its owner has the machine" in increase_error(env, 1).message
 
 
 def test_slot_claimed_concurrently_is_replaced_by_the_next_free_slot(env):
@@ -260,8 +260,8 @@ def test_claims_are_rolled_back_when_no_replacement_slot_is_free(env):
         Fault(verb="create", kind=NodeClaim, before=lambda: env.claim(first, name="quick", created=env.later(-5)))
     )
     error = increase_error(env, 2)
-    assert error.cause is ErrorCode.FAILED_PRECONDITION
-    assert 'already has the live claim "quick"' in error.text
+    assert error.code is ErrorCode.FAILED_PRECONDITION
+    assert 'already has the live claim "quick"' in error.message
     assert [claim.name for claim in env.store.all(NodeClaim)] == ["quick"]
     assert env.target() == 1
 
@@ -283,8 +283,8 @@ def test_admission_denial_rolls_back_all_claims_and_is_quoted(env, error):
     env.store.faults.append(Fault(verb="create", kind=NodeClaim))
     env.store.faults.append(Fault(error, verb="create", kind=NodeClaim))
     rejection = increase_error(env, 2)
-    assert rejection.cause is ErrorCode.FAILED_PRECONDITION
-    assert error.message in rejection.text
+    assert rejection.code is ErrorCode.FAILED_PRECONDITION
+    assert error.message in rejection.message
     assert env.store.all(NodeClaim) == []
     assert env.target() == 0
 
@@ -295,8 +295,8 @@ def test_api_outage_during_the_call_rolls_back_and_returns_unavailable(env):
     env.store.faults.append(Fault(verb="create", kind=NodeClaim))
     env.store.faults.append(Fault(UnavailableError("down", status=503), verb="create", kind=NodeClaim))
     error = increase_error(env, 3)
-    assert error.cause is ErrorCode.UNAVAILABLE
-    assert '"lab"' in error.text
+    assert error.code is ErrorCode.UNAVAILABLE
+    assert '"lab"' in error.message
     assert env.store.all(NodeClaim) == []
 
 
@@ -313,7 +313,7 @@ def test_failure_to_list_claims_returns_unavailable(env):
     env.group()
     env.slots(1)
     env.store.faults.append(Fault(TransportError("refused"), verb="list"))
-    assert increase_error(env, 1).cause is ErrorCode.UNAVAILABLE
+    assert increase_error(env, 1).code is ErrorCode.UNAVAILABLE
     assert env.store.all(NodeClaim) == []
 
 
@@ -322,7 +322,7 @@ def test_claims_are_rolled_back_when_the_client_has_stopped_waiting(env):
     env.slots(2)
     with pytest.raises(CallError) as caught:
         env.scaler.increase("lab", 2, is_active=lambda: False)
-    assert caught.value.cause is ErrorCode.DEADLINE_EXCEEDED
+    assert caught.value.code is ErrorCode.DEADLINE_EXCEEDED
     assert env.store.all(NodeClaim) == []
     assert env.target() == 0
 
@@ -353,7 +353,9 @@ def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     env.group()
     (slot,) = env.slots(1)
     env.schedule(slot, opens="13:00", closes="14:30")
-    assert 'outside the hours of schedule "hours-of-lab-0": it opens Wed 4 Mar 13:00 UTC' in increase_error(env, 1).text
+    assert (
+        'outside the hours of schedule "hours-of-lab-0": it opens Wed 4 Mar 13:00 UTC' in increase_error(env, 1).message
+    )
     assert env.pool.view("lab").max_size == 0
     clock.step(3600)
     env.pool.refresh()
@@ -361,7 +363,7 @@ def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     clock.step(90 * 60)
     env.pool.refresh()
     assert env.pool.view("lab").max_size == 0
-    assert "it opens Thu 5 Mar 13:00 UTC" in increase_error(env, 1).text
+    assert "it opens Thu 5 Mar 13:00 UTC" in increase_error(env, 1).message
 
 
 def test_creating_or_deleting_a_schedule_takes_effect_immediately(env):

@@ -117,7 +117,7 @@ def test_group_ids_include_the_namespace_when_all_namespaces_are_served(env, clo
 def test_unknown_group_returns_not_found(env):
     with pytest.raises(CallError) as caught:
         env.pool.view("nowhere")
-    assert caught.value.cause is ErrorCode.NOT_FOUND
+    assert caught.value.code is ErrorCode.NOT_FOUND
 
 
 def test_debug_text_lists_free_and_unavailable_slots(env):

@@ -34,7 +34,7 @@ def test_group_without_pricing_returns_unimplemented(env):
     env.slots(1)
     with pytest.raises(CallError) as caught:
         price(env, {names.LABEL_GROUP: "lab"})
-    assert caught.value.cause is ErrorCode.UNIMPLEMENTED
+    assert caught.value.code is ErrorCode.UNIMPLEMENTED
 
 
 def test_price_of_zero_is_valid(env):
@@ -47,8 +47,8 @@ def test_node_without_a_group_is_named_in_the_error(env):
     env.group()
     with pytest.raises(CallError) as caught:
         price(env, {}, name="laptop")
-    assert caught.value.cause is ErrorCode.NOT_FOUND
-    assert "laptop" in caught.value.text
+    assert caught.value.code is ErrorCode.NOT_FOUND
+    assert "laptop" in caught.value.message
 
 
 def test_pod_price_uses_the_lowest_rate_in_the_pool(env):
@@ -63,7 +63,7 @@ def test_pod_price_without_pricing_returns_unimplemented(env):
     env.slots(1)
     with pytest.raises(CallError) as caught:
         pod_price(env.pool.views(), 1.0)
-    assert caught.value.cause is ErrorCode.UNIMPLEMENTED
+    assert caught.value.code is ErrorCode.UNIMPLEMENTED
 
 
 def gpu_group(name, *, gpu=True, labels=None):

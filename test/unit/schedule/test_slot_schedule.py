@@ -43,7 +43,7 @@ def test_slot_without_schedule_is_always_available(slot_schedule):
 def test_slot_is_available_only_while_window_is_open(slot_schedule):
     assert slot_schedule.closed_reason([office()], TEN) is None
     closed = slot_schedule.closed_reason([office()], NIGHT)
-    assert closed.text == 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 UTC'
+    assert closed.message == 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 UTC'
     assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
     assert slot_schedule.next_change_at([office()], TEN) == TEN.replace(hour=18)
 
@@ -69,7 +69,7 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
 )
 def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
     closed = slot_schedule.closed_reason([office(**changes)], TEN)
-    assert (closed.text, closed.killed) == (text, "killSwitch" in changes)
+    assert (closed.message, closed.killed) == (text, "killSwitch" in changes)
 
 
 def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):

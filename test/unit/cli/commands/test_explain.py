@@ -44,21 +44,21 @@ def test_explain_shows_claim_expiry(make, settings):
     assert line.endswith("UTC (in 1h30m): its claim ends, and the machine is switched off")
 
 
-def schedule_and_hint_lines(snapshot, settings, **hours):
+def schedule_and_hint_lines(snapshot, settings, **options):
     screen = io.StringIO()
-    Console(file=screen, width=300).print(explanation_table(snapshot, settings, **hours))
+    Console(file=screen, width=300).print(explanation_table(snapshot, settings, **options))
     lines = [" ".join(line.split()) for line in screen.getvalue().splitlines()]
     return [line for line in lines if line.startswith(("hours", "you can"))]
 
 
 def test_explain_outside_schedule_window_shows_next_opening_and_override(make, settings):
     snapshot, text = make.snapshot(), 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET'
-    assert schedule_and_hint_lines(snapshot, settings, hours=text, closed=ClosedSchedule(text, None)) == [
+    assert schedule_and_hint_lines(snapshot, settings, schedule_text=text, closure=ClosedSchedule(text, None)) == [
         f"hours {text}",
         "you can homelab-autoscaler claim worker-01 --force",
     ]
     killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
-    assert schedule_and_hint_lines(snapshot, settings, closed=killed) == [
+    assert schedule_and_hint_lines(snapshot, settings, closure=killed) == [
         "you can switch the schedule's killSwitch off"
     ]
     assert schedule_and_hint_lines(snapshot, settings) == ["you can homelab-autoscaler claim worker-01"]
