@@ -65,7 +65,7 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
 
     since = cluster.plane.server.store.revision
     cluster.run(100)
-    assert cluster.refetch(claim).run_for
+    assert cluster.refetch(claim).active
     assert not [
         item for item in cluster.writes(since) if item.name in {"m", claim.name} and item.subresource == "status"
     ]

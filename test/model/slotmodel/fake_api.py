@@ -253,7 +253,7 @@ class ModelClient:
     def on_answer(self, observer):
         del observer
 
-    obey = on_write = on_answer
+    before_request = on_write = on_answer
 
     def create_json(self, kind, body, namespace, *, dry_run=False):
         if dry_run:

@@ -89,7 +89,7 @@ def _override_input(**fields):
         patch.setattr(
             SlotSnapshot,
             "decision_input",
-            lambda this, *, releasing="": replace(original(this, releasing=releasing), **fields),
+            lambda this, *, unsuspending="": replace(original(this, unsuspending=unsuspending), **fields),
         )
 
     return remove
@@ -169,11 +169,11 @@ def _use_per_leader_job_names(patch):
     patch.setattr(state, "_leaders_in_order", lambda present: present)
     original = Startup.begin
 
-    def begin(this, seen, claim, adopting=None):
+    def begin(this, seen, claim, suspended_job=None):
         generation = this._locks.owner.rpartition("/")[2]
         with_process = f"{claim.name}-startup-{generation}"
         patch.setattr(launch, "startup_job_name", lambda name, uid: with_process)
-        return original(this, seen, claim, adopting)
+        return original(this, seen, claim, suspended_job)
 
     patch.setattr(Startup, "begin", begin)
 
@@ -231,39 +231,41 @@ def _end_foreign_claims(patch):
 
 
 MUTATIONS = {
-    "uncached check": Mutation(_override(unsuspend, "still_asked", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"),
+    "uncached check": Mutation(
+        _override(unsuspend, "rejection_reason", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"
+    ),
     "claim UID in the uncached check": Mutation(
         _ignore_claim_uid_in_uncached_check, OFF, 1, 1, "does not want the machine"
     ),
     "reclaim in the uncached check": Mutation(_ignore_reclaim_in_uncached_check, OFF, 1, 1, "owner's hands"),
-    "decision rule for reclaimed machines": Mutation(_override_input(held=False), UNWANTED, 1, 1, "owner's hands"),
+    "decision rule for reclaimed machines": Mutation(_override_input(reclaimed=False), UNWANTED, 1, 1, "owner's hands"),
     "recheck after unsuspending": Mutation(
-        _override(unsuspend, "_gone_since", lambda *_: ""), UNWANTED, 1, 1, "and stays"
+        _override(unsuspend, "_obsolete_reason", lambda *_: ""), UNWANTED, 1, 1, "and stays"
     ),
     "Jobs are made suspended": Mutation(_create_jobs_unsuspended, OFF, 1, 1, "two claims are live"),
     "Jobs have deterministic names": Mutation(_use_per_leader_job_names, OFF, 0, 1, ""),
     "leftover suspended Jobs are resolved": Mutation(
-        _override(SlotReconciler, "_settle_suspended", lambda *_: False), UNWANTED, 0, 1, "stays for ever"
+        _override(SlotReconciler, "_resolve_suspended_jobs", lambda *_: False), UNWANTED, 0, 1, "stays for ever"
     ),
     "one operation at a time": Mutation(_allow_concurrent_operations, OFF, 1, 1, "while Job a-startup runs"),
     "cancelled startups are ended": Mutation(
         _override(StartupCanceller, "step", lambda *_: False), OFF, 1, 1, "stays for ever"
     ),
     "orphaned pods are stopped": Mutation(
-        _override(JobClient, "stop_strays", lambda *_: False), OFF, 1, 1, "while pod"
+        _override(JobClient, "stop_orphaned_pods", lambda *_: False), OFF, 1, 1, "while pod"
     ),
     "a later leader's lock is respected": Mutation(
-        _override(SlotLocks, "ours_to_take", lambda *_: True), UNWANTED, 0, 2, "binds"
+        _override(SlotLocks, "can_take", lambda *_: True), UNWANTED, 0, 2, "binds"
     ),
     "locks without an operation are cleared": Mutation(
         _override(SlotLocks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
     ),
     "the finalizer comes before the Job": Mutation(
-        _override(Startup, "_finalize", lambda this, claim: claim), OFF, 1, 0, "does not remember"
+        _override(Startup, "_add_finalizer", lambda this, claim: claim), OFF, 1, 0, "does not remember"
     ),
     "claims are written at the version that was read": Mutation(_disable_optimistic_locking, OFF, 1, 1, "moves from"),
     "pending shutdown": Mutation(
-        _override(snapshot, "in_debt", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"
+        _override(snapshot, "needs_shutdown", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"
     ),
     "missing heartbeat must be observed": Mutation(
         _override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
@@ -273,14 +275,14 @@ MUTATIONS = {
         "a machine that is on",
     ),
     "off has to be confirmed": Mutation(
-        _override(claim_controller, "may_release", lambda value: matching_rule(value).number in (10, 12)),
+        _override(claim_controller, "can_finalize_claim", lambda value: matching_rule(value).number in (10, 12)),
         FALSE_SHUTDOWN,
         0,
         1,
         "that is on",
     ),
     "unknown heartbeat does not count as missing": Mutation(
-        _override(SlotSnapshot, "silent", True), FALSE_SHUTDOWN, 0, 1, "a machine that is on"
+        _override(SlotSnapshot, "is_kubelet_stopped", True), FALSE_SHUTDOWN, 0, 1, "a machine that is on"
     ),
     "a running kubelet means the machine is on": Mutation(
         _override_input(kubelet_alive=False), UNWANTED, 0, 1, "nothing says so"
@@ -293,30 +295,35 @@ MUTATIONS = {
     ),
     "a shutdown in flight": Mutation(_override_input(shutdown_in_flight=False), READY, 1, 0, "just switched"),
     "a shutdown's Job is counted before unsuspending": Mutation(
-        _override(ClaimStatusWriter, "count_shutdown", lambda this, owner, *_: owner),
+        _override(ClaimStatusWriter, "record_shutdown_attempt", lambda this, owner, *_: owner),
         READY,
         1,
         0,
         "without being counted",
     ),
     "shutdown attempts have a bound": Mutation(
-        _override(shutdown, "next_attempt", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
+        _override(shutdown, "next_attempt_or_retry_at", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
     ),
     "boots have a deadline": Mutation(
-        _override(claim_controller, "overdue", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
+        _override(claim_controller, "is_past_deadline", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
     ),
     "a ready claim's machine is watched": Mutation(
-        _override(ClaimReconciler, "_watch_machine", lambda *_: None), READY, 0, 1, "stays ready"
+        _override(ClaimReconciler, "_check_heartbeat", lambda *_: None), READY, 0, 1, "stays ready"
     ),
     "Nodes of powered-off machines are deleted": Mutation(
         _override(NodeWriter, "delete", lambda *_: None), READY, 1, 0, "node object"
     ),
     "pending shutdown stored on the slot": Mutation(
-        _override(snapshot, "owed_by_slot", lambda *_: None), NEVER_JOINS, 0, 0, "stays on", hands=1
+        _override(snapshot, "find_orphaned_shutdown", lambda *_: None), NEVER_JOINS, 0, 0, "stays on", hands=1
     ),
     "Jobs are identified by immutable fields": Mutation(_identify_jobs_by_labels, OFF, 1, 1, "while Job", hands=1),
     "the claim's finalizer is put back": Mutation(
-        _override(claim_controller, "_stripped", lambda *_: False), READY, 0, 0, "without its finalizer", hands=1
+        _override(claim_controller, "_is_finalizer_missing", lambda *_: False),
+        READY,
+        0,
+        0,
+        "without its finalizer",
+        hands=1,
     ),
     "the slot's finalizer is put back": Mutation(
         _override(PendingShutdownTracker, "_needs_finalizer", lambda *_: False),
@@ -327,14 +334,19 @@ MUTATIONS = {
         hands=1,
     ),
     "Jobs that were tampered with are ended": Mutation(
-        _override(TamperedJobCleaner, "end", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
+        _override(TamperedJobCleaner, "delete_tampered", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
     ),
     "a shutdown Job that is gone is given time": Mutation(
-        _override(SlotSnapshot, "missing_shutdown", ""), UNWANTED, 0, 0, "just switched", hands=1
+        _override(SlotSnapshot, "missing_shutdown_job", ""), UNWANTED, 0, 0, "just switched", hands=1
     ),
     "a Job is unsuspended once": Mutation(_skip_template_precondition, OFF, 0, 1, "a second power-on", hands=1),
     "a missing shutdown record is restored": Mutation(
-        _override(annotation_repair, "_ledger", lambda *_: None), UNWANTED, 0, 1, "just switched", hands=1
+        _override(annotation_repair, "_repair_shutdown_record", lambda *_: None),
+        UNWANTED,
+        0,
+        1,
+        "just switched",
+        hands=1,
     ),
     "a deleted schedule releases its claim": Mutation(_remove_schedule_rule("2"), SCHEDULED, 1, 0, "stays for ever"),
     "the kill switch": Mutation(_remove_schedule_rule("3"), SCHEDULED, 1, 0, "though the kill switch is on"),
@@ -343,7 +355,7 @@ MUTATIONS = {
     ),
     "a window's end": Mutation(_remove_schedule_rule("6"), SCHEDULED, 1, 0, "long after its window"),
     "a machine goes off with its claim's end": Mutation(
-        _override(Shutdown, "_begins_in_vain", lambda *_: True), SCHEDULED, 1, 0, "runs on long after"
+        _override(Shutdown, "_is_drain_obsolete", lambda *_: True), SCHEDULED, 1, 0, "runs on long after"
     ),
     "an open window claims the machine": Mutation(_remove_schedule_rule("7"), WINDOW_OPENS, 0, 0, "nobody asks"),
     "a schedule skips a reclaimed machine": Mutation(_ignore_reclaim_in_schedule, SCHEDULED, 1, 0, "owner's hands"),
@@ -354,28 +366,32 @@ MUTATIONS = {
         _override_schedule_input(skipped=False), SCHEDULED, 1, 0, "sent off"
     ),
     "a machine stays on for its grace period": Mutation(
-        _override(situation.ScheduleSnapshot, "in_grace", False), SCHEDULED, 1, 0, "grace"
+        _override(situation.ScheduleSnapshot, "in_grace_period", False), SCHEDULED, 1, 0, "grace"
     ),
     "a grace period does not restart": Mutation(
-        _override(grace, "_started", lambda *_: None), SCHEDULED, 1, 0, "long after"
+        _override(grace, "_recorded_start", lambda *_: None), SCHEDULED, 1, 0, "long after"
     ),
     "a claim's end is recorded first": Mutation(
-        _override(situation.ScheduleSnapshot, "new_end", False), WINDOW_CLOSED, 1, 1, "nobody asks"
+        _override(situation.ScheduleSnapshot, "has_unrecorded_shutdown", False), WINDOW_CLOSED, 1, 1, "nobody asks"
     ),
     "forced claims outside the window are kept": Mutation(
-        _override(slot_backend, "_outside_window", lambda _: False), WINDOW_OPENS, 2, 0, "outside its hours"
+        _override(slot_backend, "_ignores_schedule", lambda _: False), WINDOW_OPENS, 2, 0, "outside its hours"
     ),
     "a schedule ends no claims of others": Mutation(_end_foreign_claims, NEW_SCHEDULE, 1, 0, "nobody wished it"),
     "a slot follows one schedule": Mutation(
-        _override(SlotBackend, "_taken", lambda *_: None), TWO_SCHEDULES, 0, 0, "nobody wished"
+        _override(SlotBackend, "_slot_conflict", lambda *_: None), TWO_SCHEDULES, 0, 0, "nobody wished"
     ),
     "repeated boot failures pause the slot": Mutation(
         _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, 0, 0, "whose boots fail"
     ),
     "the autoscaler leaves scheduled machines": Mutation(
-        _override(SlotBackend, "serve", lambda *_: BackendResult()), NEW_SCHEDULE, 0, 0, "the autoscaler may take"
+        _override(SlotBackend, "maintain", lambda *_: BackendResult()), NEW_SCHEDULE, 0, 0, "the autoscaler may take"
     ),
     "the autoscaler may remove unscheduled machines": Mutation(
-        _override(SlotBackend, "forget", lambda *_: BackendResult()), NEW_SCHEDULE, 1, 0, "the autoscaler may not take"
+        _override(SlotBackend, "clean_up", lambda *_: BackendResult()),
+        NEW_SCHEDULE,
+        1,
+        0,
+        "the autoscaler may not take",
     ),
 }

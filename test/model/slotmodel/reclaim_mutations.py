@@ -71,8 +71,8 @@ def _ignore_disabled_annotation(patch):
 def _auto_return(when):
     """Return a mutation that automatically returns the machine whenever `when` is true."""
 
-    def due_at(machine, taken, status, *, window):
-        del taken, window
+    def due_at(machine, taken, status, *, window_open):
+        del taken, window_open
         return status.handled_at if when(machine) else None
 
     return lambda patch: patch.setattr(slot_backend, "slot_return_time", due_at)

@@ -66,7 +66,7 @@ class _Calendar:
         )
 
 
-def _active(calendar, moment, override=None):
+def _is_window_open(calendar, moment, override=None):
     del override
     return next((opens for when, opens in reversed(calendar.changes()) if when <= moment), calendar.open)
 
@@ -97,7 +97,7 @@ def install_clock(patch, stage):
     patch.setattr(evaluation, "validate_spec", lambda spec, name: ())
     patch.setattr(evaluation, "active_exception", lambda calendar, moment: None)
     for module in (evaluation, grace):
-        patch.setattr(module, "active", _active)
+        patch.setattr(module, "is_window_open", _is_window_open)
         patch.setattr(module, "next_change", _next_change)
     patch.setattr(
         evaluation.ScheduleStateCache, "get", lambda this, machine, now: evaluation.evaluate_schedule(machine, now)

@@ -130,7 +130,7 @@ def _memoize_pure_functions(patch):
             if vars(module).get(function.__name__) is function and module.__name__.startswith("homelab_autoscaler."):
                 patch.setattr(module, function.__name__, known)
     patch.setattr(snapshot_readers, "SlotSnapshot", _SnapshotCache(SlotSnapshot))
-    for method_name in ("law_input", "settle_until", "shutdown_ended_at"):
+    for method_name in ("decision_input", "settle_until", "shutdown_ended_at"):
         patch.setattr(SlotSnapshot, method_name, _memoize_on_snapshot(method_name, getattr(SlotSnapshot, method_name)))
 
 
@@ -308,4 +308,4 @@ def _encode_memory(seen):
         return ()
     if entry.version != _PRESENT_LEASE:  # The Lease changed, so the next read restarts the observation.
         return (False, 0, False, entry.node_unknown)
-    return (True, min(SILENT_AFTER, round(-entry.since / TICK)), entry.renewal_seen, entry.node_unknown)
+    return (True, min(SILENT_AFTER, round(-entry.unchanged_since / TICK)), entry.renewal_seen, entry.node_unknown)

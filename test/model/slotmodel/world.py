@@ -248,7 +248,7 @@ def _claims(state):
         if found is None:
             if name not in state.made and (name == "a" or "a" in state.made):
                 yield f"claim {name} is made", state.put(claim(name))._replace(made=state.made | {name})
-        elif not found.model.deleting and found.model.run_for:
+        elif not found.model.deleting and found.model.active:
             yield f"claim {name} is deleted", _deleted(state, found)
 
 
