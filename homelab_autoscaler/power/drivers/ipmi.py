@@ -39,11 +39,12 @@ _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 
 
 class _CipherSuite3Session(Session):  # type: ignore[misc]  # the library has no types
-    """A session with cipher suite 3, for BMCs that stop responding when suite 17 is offered."""
+    """A session with cipher suite 3, for BMCs that stop responding when suite 17 is offered.
 
-    def _initsession(self) -> None:
-        super()._initsession()
-        self.attemptedhash = _SHA1
+    pyghmi has no option for the cipher suite, and it resets `attemptedhash` to suite 17 on every login attempt.
+    """
+
+    attemptedhash = property(lambda _self: _SHA1, lambda _self, _value: None)
 
 
 class IpmiDriver(Driver):
@@ -54,7 +55,8 @@ class IpmiDriver(Driver):
     def __init__(self, settings: Ipmi, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
+        # Given str instead of bytes, pyghmi never forgets a session and returns it again after it has ended.
+        self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._session: Any = None  # pyghmi has no type hints.
 
     def read(self) -> PowerState:
@@ -83,7 +85,6 @@ class IpmiDriver(Driver):
         if self._session is None or self._session.broken:
             session_class = _CipherSuite3Session if self._settings.cipher == 3 else Session
             user, password = self._login
-            Session.initting_sessions.clear()  # Otherwise pyghmi would reuse a session that has ended.
             try:
                 self._session = session_class(
                     self._settings.address, user, password, self._settings.port, keepalive=False

@@ -57,19 +57,15 @@ class MqttDriver(Driver):
     def __init__(self, settings: Mqtt, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._client = paho.Client(CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5)
+        self._login = None
         if settings.secret_name:
-            user, password = (context.secret(settings.secret_name, key) for key in ("username", "password"))
-            self._client.username_pw_set(user, password)
+            self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
         self._broker = urlsplit(settings.broker)
+        self._tls = None
         if self._broker.scheme == "mqtts":
-            secret = settings.ca_secret_name
-            tls = context_for_ca(context.secret(secret, "ca.crt"), secret) if secret else ssl.create_default_context()
-            self._client.tls_set_context(tls)
-        self._client.on_connect = self._on_connect
-        self._client.on_subscribe = self._on_subscribe
-        self._client.on_publish = self._on_publish
-        self._client.on_message = self._on_message
+            name = settings.ca_secret_name
+            self._tls = context_for_ca(context.secret(name, "ca.crt"), name) if name else ssl.create_default_context()
+        self._client = self._new_client()
         self._updated = Condition()
         self._connect_result: ReasonCode | None = None
         self._publish_results: dict[int, ReasonCode] = {}
@@ -113,8 +109,21 @@ class MqttDriver(Driver):
         self._client.disconnect()
         with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
             self._client.loop_stop()
-        self._client._reset_sockets()  # noqa: SLF001 - else it leaves those that wake its thread to the collector
+        self._client = self._new_client()  # paho closes its internal sockets only when the client is destroyed.
         self._connect_result = None
+        self._publish_results.clear()  # The new client reuses message IDs.
+
+    def _new_client(self) -> paho.Client:
+        client = paho.Client(CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5)
+        if self._login is not None:
+            client.username_pw_set(*self._login)
+        if self._tls is not None:
+            client.tls_set_context(self._tls)
+        client.on_connect = self._on_connect
+        client.on_subscribe = self._on_subscribe
+        client.on_publish = self._on_publish
+        client.on_message = self._on_message
+        return client
 
     def _connect(self) -> None:
         """Connect and subscribe to the state topic, unless already connected."""

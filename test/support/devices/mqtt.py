@@ -68,10 +68,12 @@ class MqttPlug(Device):
 
     def unplug(self):
         """Disconnect the plug. The broker keeps its retained state."""
+        if self._plug is None:
+            return
         self._plug.disconnect()
         with contextlib.suppress(AttributeError):  # See MqttDriver.close.
             self._plug.loop_stop()
-        self._plug._reset_sockets()
+        self._plug = None  # Destroying the client closes its internal sockets.
 
     def stop(self):
         if self._server is not None:
