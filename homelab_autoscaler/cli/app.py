@@ -6,7 +6,7 @@ A command's module is imported only when that command runs. This keeps `--help` 
 from __future__ import annotations
 
 import importlib
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 from typer.core import TyperCommand, TyperGroup
@@ -88,7 +88,11 @@ class LazyCommandGroup(TyperGroup):
             TyperCommand(name, help=entry.summary) for name, entry in (COMMANDS | STANDALONE_COMMANDS).items()
         ]
         overview = TyperGroup(
-            name=self.name, commands=placeholders, help=self.help, rich_markup_mode=self.rich_markup_mode
+            name=self.name,
+            commands=placeholders,
+            params=self.params,
+            help=self.help,
+            rich_markup_mode=self.rich_markup_mode,
         )
         overview.format_help(ctx, formatter)
 
@@ -107,8 +111,19 @@ app = typer.Typer(
 )
 
 
+def _print_version(requested: bool) -> None:  # noqa: FBT001 - Typer passes the option's value positionally
+    if requested:
+        importlib.import_module(f"homelab_autoscaler.cli.{COMMANDS['version'].module}").version()
+        raise typer.Exit
+
+
 @app.callback()
-def _root() -> None:
+def _root(
+    *,
+    _version: Annotated[
+        bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Print the version and exit.")
+    ] = False,
+) -> None:
     """Make Typer treat the app as a group, although no command is registered on it directly."""
 
 

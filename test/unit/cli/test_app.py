@@ -33,6 +33,12 @@ def test_help_describes_every_command():
         assert len(line.strip("│ ").split()) > 3, line
 
 
+def test_version_option_prints_the_same_as_the_version_command():
+    option, command = (CliRunner().invoke(app, [argument]) for argument in ("--version", "version"))
+    assert (option.exit_code, option.stdout) == (0, command.stdout)
+    assert option.stdout.startswith("homelab-autoscaler ")
+
+
 def test_help_does_not_import_command_modules():
     code = "import sys; from homelab_autoscaler.cli.__main__ import main; main(['--help']); print(*sys.modules)"
     loaded = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
