@@ -1,6 +1,6 @@
 #!/bin/sh
-# A base for where no registry can be reached: Debian's packages, laid out as python:3.11-slim is (pip and setuptools
-# in /usr/local, no bytecode, no manuals, and none of the Perl that merging /usr afterwards would bring).
+# Build a base image from Debian packages, for use without a registry. It has the layout of python:3.11-slim: pip and
+# setuptools in /usr/local, no bytecode and no manuals. /usr is merged from the start, which avoids installing Perl.
 #
 # Usage: debian_base.sh NAME    as root; leaves the image NAME in Buildah's store
 set -eu

@@ -1,15 +1,14 @@
 """Benchmark the web UI at 1,000 slots: latency, page size and the effect of 20 viewers on a startup.
 
-Run: python test/bench/bench_page.py [slots]. Each slot is off and has a day of phase history and a month of energy
-data. Each viewer behaves like the page's script. Startups with and without viewers alternate. Targets are printed, not
-asserted.
+Run: PYTHONPATH=test/support python test/bench/bench_page.py [slots]. Each slot is off and has a day of phase history
+and a month of energy data. Each viewer behaves like the page's script. Startups with and without viewers alternate.
+Targets are printed, not asserted.
 """
 
 from __future__ import annotations
 
 import contextlib
 import http.client
-import runpy
 import socket
 import statistics
 import sys
@@ -22,6 +21,7 @@ from typing import TYPE_CHECKING
 
 from observed.cluster import ObservedCluster, build_slot, is_operator_write, until, write_time
 from observed.table import Target, print_table
+from sample_homelab import slot_status
 
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
@@ -30,8 +30,6 @@ from kube_sandbox.net import free_port
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-history = runpy.run_path(str(Path(__file__).parents[1] / "support" / "shown.py"))["history"]
 
 READERS = 20
 ROUNDS = 4
@@ -87,7 +85,7 @@ class WebBenchmark(ObservedCluster):
         for number, name in enumerate(slots):
             slot = self.client.create_json(Node, build_slot(name), pool.NAMESPACE)
             shift = number % 97 / 20
-            status = history(datetime.now(UTC), [(22 - shift, 15), (12, 2 + shift)], "off", 50 + number % 90)
+            status = slot_status(datetime.now(UTC), [(22 - shift, 15), (12, 2 + shift)], "off", 50 + number % 90)
             del status["recentTransitions"][0]  # This entry would expire during the run and cause a write.
             self.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
 

@@ -157,7 +157,7 @@ def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_pat
             assert "rack-3" in read_url(f"http://{page}/dashboard")
             assert "rack-1" in read_url(f"http://{page}/dashboard/machines/homelab-pools/rack-1")
             for name in ("icon.svg", "page.css", "page.js"):
-                source = ROOT / "homelab_autoscaler" / "page" / "static" / name
+                source = ROOT / "homelab_autoscaler" / "web" / "static" / name
                 assert read_url(f"http://{page}/dashboard/static/{name}") == source.read_text()
             manager.terminate()
             assert manager.wait(60) == 0

@@ -15,19 +15,19 @@ if TYPE_CHECKING:
 
 PROGRAM = """
 import sys, time
-from homelab_autoscaler.cli.agent import main
-from homelab_autoscaler.reclaim.agent import requester
-from homelab_autoscaler.reclaim.agent.api import Api
-from homelab_autoscaler.reclaim.agent.lookout import Lookout
-requester.BETWEEN_REQUESTS = 0.02
-plain_look, plain_patch = Lookout._look_at_all, Api.patch
-def look(self):
-    plain_look(self)
+from homelab_autoscaler.cli.commands.agent import main
+from homelab_autoscaler.reclaim.agent import node_annotator
+from homelab_autoscaler.reclaim.agent.client import AgentClient
+from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
+node_annotator.REQUEST_INTERVAL = 0.02
+original_scan, original_patch = ProcessWatcher._full_scan, AgentClient.patch
+def scan(self):
+    original_scan(self)
     print("armed", flush=True)
 def patch(self, path, body):
     print(time.time(), flush=True)
-    return plain_patch(self, path, body)
-Lookout._look_at_all, Api.patch = look, patch
+    return original_patch(self, path, body)
+ProcessWatcher._full_scan, AgentClient.patch = scan, patch
 sys.exit(main(sys.argv[1:]))
 """
 """The agent's `main`, with a shorter pause between requests and a printed line at the two measured moments."""

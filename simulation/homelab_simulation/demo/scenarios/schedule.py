@@ -90,12 +90,12 @@ class ScheduleScenario(Scenario):
         """Return commands for exploring the schedule."""
         today = outcome.snapshot.at.astimezone(workstation.ZONE)
         evening = today.replace(hour=workstation.WINDOW_START_HOUR, minute=0, second=0, microsecond=0) - _CLOCK_LEAD
+        clock_url = f"{outcome.endpoints.server}/sandbox/clock"
         return (
             "kubectl get scheduledmachines -o wide",
             f"homelab-autoscaler schedule {workstation.NAME} --extend 2h   # have it now, for two hours",
             f"homelab-autoscaler explain {workstation.NAME}",
-            f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {outcome.endpoints.server}/sandbox/clock   # the next '
-            "evening",
+            f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {clock_url}   # the next evening',
         )
 
     def _create_objects(self, client: Client, endpoints: SandboxEndpoints, opens: datetime) -> None:
