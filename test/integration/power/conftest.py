@@ -68,7 +68,7 @@ class JobRunner:
     def assert_no_secret_leaked(self):
         """Assert that no Secret value is in any message, traceback, log or output stream."""
         out, err = self._capfd.readouterr()
-        everything = "\n".join([*self.messages, out, err, self._caplog.to_json])
+        everything = "\n".join([*self.messages, out, err, self._caplog.text])
         assert [secret for secret in self.secrets if "-----" not in secret and secret in everything] == []
 
 
