@@ -17,13 +17,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import SCHEDULE, source_of
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
 
@@ -241,7 +240,7 @@ def flapping(inputs: GuardInput) -> Blocked | None:
 def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
     """Pause after too many shutdown Jobs in a row have left the machine on."""
     slot, last_error = inputs.snapshot.slot, inputs.snapshot.shutdown_record.last_error
-    until = next_attempt(inputs.snapshot, inputs.settings)
+    until = next_shutdown_attempt(inputs.snapshot, inputs.settings)
     if not isinstance(until, datetime) or _is_counted(inputs):
         return None
     suspect = "the shutdown script" if slot.spec.shutdown_pod_spec else "what its slot says under power"

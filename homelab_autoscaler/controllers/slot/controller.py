@@ -23,6 +23,8 @@ from homelab_autoscaler.lifecycle.node.sleep import update_suspended_condition
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.controllers.job_monitor import JobMonitorReconciler
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -72,29 +74,27 @@ class SlotReconciler:
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None:
             return finalizer.delete_orphaned_reclaim(deps, request)
-        if not snapshot.dry_run:
-            if snapshot.slot.deleting:
-                snapshot = _with_group(snapshot)
-                if finalizer.finalize(deps, snapshot, deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)):
-                    return Result()
-            for step in REPAIR_STEPS:
-                if (result := step(deps, snapshot)).stop:
-                    return self._requeue(snapshot, result)
+        if snapshot.dry_run:
+            result = report_dry_run(deps, snapshot)
+            return self._requeue(snapshot, result | status.write(deps, snapshot, result))
+        if snapshot.slot.deleting:
+            snapshot = _with_group(snapshot)
+            if finalizer.finalize(deps, snapshot, deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)):
+                return Result()
+        for step in REPAIR_STEPS:
+            if (result := step(deps, snapshot)).stop:
+                return self._requeue(snapshot, result)
 
         result = status.check_config(deps, snapshot)
-        if snapshot.dry_run:
-            result |= CONTINUE if result.stop else report_dry_run(deps, snapshot)
-            result |= status.copy_waits_to_claim(deps, snapshot, result)
-        elif snapshot.is_reclaimed and not result.stop:
-            result |= cleanup.unlock_after_reclaim(deps, snapshot)
-        elif not snapshot.extra_claims and not result.stop:
-            result |= self._reconcile_power(snapshot)
+        if not result.stop and snapshot.is_reclaimed:
+            result = cleanup.unlock_after_reclaim(deps, snapshot)
+        elif not result.stop and not snapshot.extra_claims:
+            result = self._reconcile_power(snapshot)
 
         if result.monitor:
             self._monitor.track(*snapshot.key)
         result |= status.write(deps, snapshot, result)
-        if not snapshot.dry_run:
-            finalizer.clear_abandon_annotation(deps, snapshot)
+        finalizer.clear_abandon_annotation(deps, snapshot)
         return self._requeue(snapshot, result)
 
     def _reconcile_power(self, snapshot: SlotSnapshot) -> StepResult:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.controllers.slot.status import publish_if_changed
+from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
@@ -27,6 +27,14 @@ if TYPE_CHECKING:
 
 
 def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Report a configuration error or the planned action, on the slot and on its claim."""
+    result = check_config(deps, snapshot)
+    if not result.stop:
+        result = _report_planned_action(deps, snapshot)
+    return result | copy_waits_to_claim(deps, snapshot, result)
+
+
+def _report_planned_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Return a Waiting condition that describes the planned action, if there is one."""
     assert snapshot.freeze is not None
     action, recheck_at = _describe_action(deps, replace(snapshot, dry_run=False))

@@ -51,7 +51,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         if snapshot.slot_pending_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
             return _drop_pending_shutdown(deps, snapshot, "")
     finalizers = pending_shutdown.with_finalizer(slot)
-    if finalizers is not None and _needs_finalizer(deps, snapshot, record):
+    if finalizers is not None and _needs_finalizer(snapshot, record):
         patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
         return True
     return False
@@ -103,7 +103,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if snapshot.shutdown_record.attempts:
         annotations[names.ANNOTATION_SHUTDOWN_LEDGER] = snapshot.shutdown_record.with_attempts_reset().serialize()
     metadata: dict[str, object] = {}
-    if _is_idle(deps, snapshot):
+    if _is_idle(snapshot):
         annotations |= pending_shutdown.removed_annotation(slot)
         if names.FINALIZER_SLOT in slot.metadata.finalizers and not slot.deleting:
             metadata["finalizers"] = pending_shutdown.without_finalizer(slot) or None
@@ -113,7 +113,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
         patch_slot_metadata(deps.client, slot, metadata)
 
 
-def _is_idle(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+def _is_idle(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is confirmed off, with no claim, Job, lock, drain or pending shutdown."""
     has_claims = any(claim.active or claim.committed for claim in snapshot.claims)
     busy = (
@@ -130,7 +130,7 @@ def _is_idle(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     )
 
 
-def _needs_finalizer(deps: Dependencies, snapshot: SlotSnapshot, record: PendingShutdown | None) -> bool:
+def _needs_finalizer(snapshot: SlotSnapshot, record: PendingShutdown | None) -> bool:
     """Return whether the machine is on and about to be shut down, or may be on because of a claim."""
     if snapshot.owning_claim is None and snapshot.reclaim is None and snapshot.power is PowerState.ON:
         return True

@@ -35,7 +35,7 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
         return
     current = node.condition(SUSPENDED)
     was_suspended = current is not None and current.status == "True"
-    if was_suspended == _is_asleep(deps, snapshot, was_suspended=was_suspended):
+    if was_suspended == _is_asleep(snapshot, was_suspended=was_suspended):
         return
     values = (
         ("False", "Awake", "its kubelet speaks") if was_suspended else ("True", "SwitchedOff", "a shutdown Job did it")
@@ -52,7 +52,7 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
             raise
 
 
-def _is_asleep(deps: Dependencies, snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
+def _is_asleep(snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
     if was_suspended:
         return not snapshot.is_kubelet_running
     inputs = snapshot.decision_input()

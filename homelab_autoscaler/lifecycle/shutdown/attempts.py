@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
-def next_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
+def next_shutdown_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
     """Return the number of the next shutdown attempt, or the end of the pause if the attempts are used up.
 
     Attempts are counted on the owning claim, or in the slot's shutdown record if there is no claim.

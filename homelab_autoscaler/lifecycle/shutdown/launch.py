@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.lifecycle import events, pending_shutdown
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
@@ -23,7 +22,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait, claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
@@ -170,7 +169,7 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 def count_attempt(ctx: TransitionContext) -> None:
     """Record the Job before it can run, so that it is assumed to have run if it later disappears."""
     name, record = ctx.require_job().name, ShutdownRecord.read(ctx.slot)
-    number = next_attempt(ctx.snapshot, ctx.deps.settings)
+    number = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
     attempt = 1 if isinstance(number, datetime) else number
     with _roll_back_if_denied(ctx):
         if ctx.claim is None:
