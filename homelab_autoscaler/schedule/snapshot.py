@@ -112,7 +112,8 @@ def _skip_deadline(
     A spec change or a new manual claim cancels the skip.
     """
     status = machine.status
-    cancelled_by_claim = observed.refs.claim is not None and SOURCES[observed.refs.claim.call].cancels_schedule_skip
+    call = observed.refs.claim.call if observed.refs.claim is not None else None
+    cancelled_by_claim = call is not None and SOURCES[call].cancels_schedule_skip
     if status.observed_generation != machine.metadata.generation or cancelled_by_claim:
         return None
     if observed.released_at is not None:

@@ -254,9 +254,9 @@ def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
     booted_by_current_claim = any(
         claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims
     )
-    return booted_by_current_claim or (
-        last_claim is not None and last_claim.reached_ready and not SOURCES[last_claim.call].machine_already_running
-    )
+    if booted_by_current_claim or last_claim is None or not last_claim.reached_ready:
+        return booted_by_current_claim
+    return last_claim.call is None or not SOURCES[last_claim.call].machine_already_running
 
 
 app = single_command_app(rehearse)

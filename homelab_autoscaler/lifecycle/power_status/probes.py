@@ -111,8 +111,7 @@ def power_mismatch_condition(slot: Node) -> Condition | None:
 def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     """Record the answer of a finished probe, or start a probe that is due.
 
-    Args:
-        snapshot: The snapshot of a slot for which no power operation is due.
+    Call this only for a slot on which no power operation is due.
 
     Returns:
         When to requeue, or None to wait for a watch event.

@@ -373,7 +373,7 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
         reason, was_ready, ended_at = last.reason, last.reached_ready, last.withdrawn_at or last.finished_at
     else:
         # The claim was deleted before its startup began and left no record.
-        return now if SOURCES[claim_ref.call].early_deletion_is_deliberate else None
+        return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
     deliberate = reason in _USER_RELEASE_REASONS or (was_ready and reason in _AUTOSCALER_RELEASE_REASONS)
     return ended_at if deliberate else None
 
