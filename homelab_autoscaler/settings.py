@@ -110,7 +110,11 @@ class Settings(BaseModel):
     Set 0 to query only on request.
     """
     drain_pass: Seconds = 1.0
-    """Maximum seconds that one reconcile spends on a drain. Also used as the delay for quick requeues."""
+    """Maximum seconds that one reconcile spends on a drain, and the pause before the next one."""
+    requeue_delay: Seconds = 1.0
+    """Seconds until an object is reconciled again when a change is expected shortly."""
+    retry_interval: Seconds = 15.0
+    """Seconds between checks of a blocked operation whose cause may end without a watch event."""
     eject_force_after: Seconds = 10.0
     """Seconds that a pod on a reclaimed machine may exceed its grace period before it is force-deleted."""
     return_grace: Seconds = 600.0

@@ -45,7 +45,7 @@ class ObservationReconciler:
             return Result()
         # The conflicting write usually triggers another reconcile. Requeue anyway, because this controller has no
         # periodic resync.
-        return Result(requeue_after=self._deps.settings.drain_pass)
+        return Result(requeue_after=self._deps.settings.requeue_delay)
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
         changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]

@@ -47,7 +47,7 @@ class PowerCycleTestReconciler:
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())
             if test.previous_call is not None and not self._restore_claim(snapshot, slot, test.previous_call, read_at):
-                return Result(requeue_after=self._deps.settings.finalizer_poll)
+                return Result(requeue_after=self._deps.settings.retry_interval)
         patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
         return Result()
 

@@ -88,7 +88,7 @@ class Dependencies:
         self.job_options = replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN))
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
-        self.denials = ApiDenials(clock, settings.finalizer_poll, settings.idle_resync)
+        self.denials = ApiDenials(clock, settings.retry_interval, settings.idle_resync)
         client.on_answer(self.denials.observe)
         cache.on_failure(self.denials.observe_watch_error)
         self.heartbeats = HeartbeatTracker(client, clock, settings.lease_silence)
@@ -121,11 +121,11 @@ class Dependencies:
 
     def soon(self, now: datetime) -> datetime:
         """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""
-        return now + timedelta(seconds=self.settings.drain_pass)
+        return now + timedelta(seconds=self.settings.requeue_delay)
 
     def later(self, now: datetime) -> datetime:
         """Return the requeue time for a change that may cause no watch event."""
-        return now + timedelta(seconds=self.settings.finalizer_poll)
+        return now + timedelta(seconds=self.settings.retry_interval)
 
     def slots_for_node(self, node_name: str) -> list[Node]:
         """Return the slots that name this Kubernetes Node."""

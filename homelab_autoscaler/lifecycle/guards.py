@@ -122,7 +122,7 @@ def schedule_closed(inputs: GuardInput) -> Blocked | None:
         return None
     if not inputs.operator.is_schedule_closed(inputs.snapshot.slot):
         return None
-    until = inputs.after(inputs.settings.finalizer_poll)
+    until = inputs.after(inputs.settings.retry_interval)
     return Blocked.unreported("WindowClosed", "the schedule's window has closed", Effect.DELAY, until)
 
 
@@ -173,7 +173,7 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     """A machine that its owner powered on stays on until they are done with it."""
     if not inputs.snapshot.powered_on_by_owner:
         return None
-    until = inputs.after(inputs.settings.finalizer_poll)
+    until = inputs.after(inputs.settings.retry_interval)
     return Blocked.unreported(POWERED_ON_BY_OWNER, "the machine's owner powered it on", Effect.DELAY, until)
 
 
@@ -198,7 +198,7 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
     claim = inputs.snapshot.owning_claim
     if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
         return None
-    until = inputs.after(inputs.settings.finalizer_poll)
+    until = inputs.after(inputs.settings.retry_interval)
     return Blocked.unreported("Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until)
 
 

@@ -80,7 +80,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
     """Handle a claim whose slot is missing. A committed claim keeps its finalizer until it is abandoned."""
     if _slot_exists_uncached(deps, claim):
-        return now + timedelta(seconds=deps.settings.drain_pass)
+        return now + timedelta(seconds=deps.settings.requeue_delay)
     if claim.active:
         message = (
             f'spec.slotRef.name: "{claim.slot_name}" is no slot in namespace "{claim.namespace}": '

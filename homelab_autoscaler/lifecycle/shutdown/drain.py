@@ -177,7 +177,7 @@ class ShutdownDrainer:
             return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_pass))
         if progress.done:
             return None
-        delay = self._settings.finalizer_poll if progress.all_denied else self._settings.drain_pass
+        delay = self._settings.retry_interval if progress.all_denied else self._settings.drain_pass
         return DrainWait(
             min(snapshot.now + timedelta(seconds=delay), deadline), _blocked_conditions(progress, drain_spec, deadline)
         )
@@ -208,7 +208,7 @@ class ShutdownDrainer:
             return None
         message = f"{details}; waited for until {format_time(deadline)}, then the machine is switched off with them"
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.VOLUMES_ATTACHED, message)
-        delay = timedelta(seconds=min(self._settings.drain_pass * 5, self._settings.finalizer_poll))
+        delay = timedelta(seconds=min(self._settings.drain_pass * 5, self._settings.retry_interval))
         return DrainWait(min(deadline, snapshot.now + delay), (blocked,), started_at)
 
     def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[CoreNode, ApiError | None]:
@@ -238,7 +238,7 @@ class ShutdownDrainer:
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.CORDON_REFUSED, message)
         self._recorder.event(snapshot.slot, "Warning", events.CORDON_REFUSED, message)
         is_denied = error is not None and error.refused
-        delay = self._settings.finalizer_poll if is_denied else self._settings.drain_pass
+        delay = self._settings.retry_interval if is_denied else self._settings.drain_pass
         return DrainWait(min(deadline, snapshot.now + timedelta(seconds=delay)), (blocked,))
 
     def _handle_pod_list_denied(
@@ -256,7 +256,7 @@ class ShutdownDrainer:
             "there"
         )
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message)
-        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.finalizer_poll)), (blocked,))
+        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval)), (blocked,))
 
 
 def _waits_for_forced_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:

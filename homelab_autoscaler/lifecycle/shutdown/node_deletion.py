@@ -56,7 +56,7 @@ class NodeDeleter:
             return None  # A terminating Node is only waiting for other controllers' finalizers.
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
         attached = self._volumes.attached(node)
-        requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.finalizer_poll))
+        requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))
         if attached:
             details = f"volumes are still attached to node {node.name}: {', '.join(attached)}"
             if snapshot.now < deadline:

@@ -131,7 +131,7 @@ class StartupThrottle:
 
     def _enqueue(self, request: StartupRequest, now: datetime) -> ThrottleWait | None:
         """Queue the startup. Return why it must wait, counting older claims first."""
-        poll = timedelta(seconds=self._settings.finalizer_poll)
+        poll = timedelta(seconds=self._settings.retry_interval)
         with self._lock:
             if not self._queue_restored:
                 self._queue_restored = True
@@ -153,7 +153,7 @@ class StartupThrottle:
 
     def _restore_queue(self, now: datetime) -> None:
         """Refill the queue after a restart, so that older claims keep their position for a short time."""
-        expires_at = now + timedelta(seconds=self._settings.drain_pass)
+        expires_at = now + timedelta(seconds=self._settings.requeue_delay)
         for slot in self._cached.slots.list():
             group = self._groups.get(slot.group, slot.namespace) if slot.group else None
             for claim in self._cached.claims_of(slot):

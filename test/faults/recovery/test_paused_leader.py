@@ -63,6 +63,8 @@ TIMING_SETTINGS = (
     "lease_silence",
     "finalizer_poll",
     "drain_pass",
+    "requeue_delay",
+    "retry_interval",
 )
 
 

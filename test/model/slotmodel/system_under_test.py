@@ -53,6 +53,8 @@ SETTINGS = Settings().model_copy(
         "lock_timeout": 2.0 * TICK,
         "stuck_floor": 1.0 * TICK,
         "drain_pass": 1.0,
+        "requeue_delay": 1.0,
+        "retry_interval": 1.0 * TICK,
         "never_used_wait": 1.0 * TICK,
         "job_failure_target_grace": 1.0 * TICK,
         "off_settle": 2.0 * TICK,
