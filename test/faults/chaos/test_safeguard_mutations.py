@@ -17,7 +17,8 @@ from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
-from homelab_autoscaler.controllers.slot.controller import SlotReconciler
+from homelab_autoscaler.controllers.slot import controller as slot_controller
+from homelab_autoscaler.controllers.slot.operations import resume_suspended_jobs
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
 from homelab_autoscaler.lifecycle.startup import launch as boot_operation
@@ -101,7 +102,8 @@ def test_detects_secret_in_status_message(monkeypatch):
 @pytest.mark.requirement("CLAIM-63")
 def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     def mutate(patch):
-        patch.setattr(SlotReconciler, "_resolve_suspended_jobs", lambda *_: False)
+        steps = tuple(step for step in slot_controller.POWER_STEPS if step is not resume_suspended_jobs)
+        patch.setattr(slot_controller, "POWER_STEPS", steps)
 
     assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
 

@@ -13,23 +13,22 @@ from homelab_autoscaler.claim.availability import ObstacleKind
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
-from homelab_autoscaler.controllers.slot.controller import SlotReconciler
-from homelab_autoscaler.controllers.slot.pending_shutdown import PendingShutdownTracker
-from homelab_autoscaler.lifecycle import annotation_repair, monitor, snapshot
+from homelab_autoscaler.controllers.slot import cleanup as slot_cleanup
+from homelab_autoscaler.controllers.slot import controller as slot_controller
+from homelab_autoscaler.controllers.slot import operations, pending_shutdown
+from homelab_autoscaler.lifecycle import annotation_repair, fsm, guards, monitor, snapshot
 from homelab_autoscaler.lifecycle.jobs import client as jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
-from homelab_autoscaler.lifecycle.jobs.tampering import TamperedJobCleaner
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.shutdown import attempts
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
-from homelab_autoscaler.lifecycle.shutdown.launch import Shutdown
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup import launch
-from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
-from homelab_autoscaler.lifecycle.startup.launch import Startup
+from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.schedule import grace, table
 from homelab_autoscaler.schedule import snapshot as situation
@@ -95,15 +94,53 @@ def _override_input(**fields):
     return remove
 
 
+def _without(entries, removed):
+    assert removed in entries
+    return tuple(entry for entry in entries if entry is not removed)
+
+
+def _remove_from(module, name, entry):
+    """Return a mutation that removes an entry from one of the module's lists of guards or steps."""
+    return lambda patch: patch.setattr(module, name, _without(getattr(module, name), entry))
+
+
+def _remove_power_step(step):
+    return _remove_from(slot_controller, "POWER_STEPS", step)
+
+
+def _replace_callback(callback, *replacements):
+    """Return a mutation that replaces a callback in every transition. Without replacements, it is removed."""
+
+    def remove(patch):
+        assert any(callback in row.before for row in fsm.TRANSITIONS)
+        rows = [
+            replace(
+                row, before=tuple(new for old in row.before for new in (replacements if old is callback else [old]))
+            )
+            for row in fsm.TRANSITIONS
+        ]
+        patch.setattr(fsm, "MACHINE", fsm.build_machine(rows))
+
+    return remove
+
+
+def _always_requeue(ctx):
+    raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
+
+
+def _ignore_reclaim_in_decisions(patch):
+    """Ignore a reclaim in the decision table and in the guards."""
+    _override_input(reclaimed=False)(patch)
+    for name in ("STARTUP_GUARDS", "SHUTDOWN_GUARDS"):
+        _remove_from(guards, name, guards.reclaimed)(patch)
+
+
 def _ignore_claim_uid_in_uncached_check(patch):
-    original = unsuspend.rejection_reason
-    patch.setattr(
-        unsuspend,
-        "rejection_reason",
-        lambda seen, operation, claim_uid, job_uid: original(
-            seen, operation, seen.owning_claim.uid if seen and seen.owning_claim else "", job_uid
-        ),
-    )
+    def first_blocker(inputs):
+        claim = inputs.snapshot.owning_claim
+        return guards.first_blocker(replace(inputs, claim_uid=claim.uid if claim else ""))
+
+    patch.setattr(unsuspend, "first_blocker", first_blocker)
 
 
 def _create_jobs_unsuspended(patch):
@@ -158,7 +195,7 @@ def _ignore_competing_claims(patch):
 
 def _allow_concurrent_operations(patch):
     _override_input(other_job_unfinished=False)(patch)
-    patch.setattr(StartupCanceller, "step", lambda this, seen: False)
+    _remove_power_step(operations.cancel_unwanted_startup)(patch)
 
 
 def _use_per_leader_job_names(patch):
@@ -167,15 +204,14 @@ def _use_per_leader_job_names(patch):
     Renumbering of generations is disabled too, because it would hide the difference.
     """
     patch.setattr(state, "_leaders_in_order", lambda present: present)
-    original = Startup.begin
+    original = fsm.NodeFSM.trigger
 
-    def begin(this, seen, claim, suspended_job=None):
-        generation = this._locks.owner.rpartition("/")[2]
-        with_process = f"{claim.name}-startup-{generation}"
-        patch.setattr(launch, "startup_job_name", lambda name, uid: with_process)
-        return original(this, seen, claim, suspended_job)
+    def trigger(this, event):
+        generation = this._ctx.deps.locks.owner.rpartition("/")[2]
+        patch.setattr(launch, "startup_job_name", lambda name, uid: f"{name}-startup-{generation}")
+        return original(this, event)
 
-    patch.setattr(Startup, "begin", begin)
+    patch.setattr(fsm.NodeFSM, "trigger", trigger)
 
 
 def _identify_jobs_by_labels(patch):
@@ -232,24 +268,24 @@ def _end_foreign_claims(patch):
 
 MUTATIONS = {
     "uncached check": Mutation(
-        _override(unsuspend, "rejection_reason", lambda *_: ""), UNWANTED, 1, 1, "wants the machine"
+        _override(unsuspend, "first_blocker", lambda _: None), UNWANTED, 1, 1, "wants the machine"
     ),
     "claim UID in the uncached check": Mutation(
         _ignore_claim_uid_in_uncached_check, OFF, 1, 1, "does not want the machine"
     ),
     "reclaim in the uncached check": Mutation(_ignore_reclaim_in_uncached_check, OFF, 1, 1, "owner's hands"),
-    "decision rule for reclaimed machines": Mutation(_override_input(reclaimed=False), UNWANTED, 1, 1, "owner's hands"),
+    "decision rule for reclaimed machines": Mutation(_ignore_reclaim_in_decisions, UNWANTED, 1, 1, "owner's hands"),
     "recheck after unsuspending": Mutation(
         _override(unsuspend, "_obsolete_reason", lambda *_: ""), UNWANTED, 1, 1, "and stays"
     ),
     "Jobs are made suspended": Mutation(_create_jobs_unsuspended, OFF, 1, 1, "two claims are live"),
     "Jobs have deterministic names": Mutation(_use_per_leader_job_names, OFF, 0, 1, ""),
     "leftover suspended Jobs are resolved": Mutation(
-        _override(SlotReconciler, "_resolve_suspended_jobs", lambda *_: False), UNWANTED, 0, 1, "stays for ever"
+        _remove_power_step(operations.resume_suspended_jobs), UNWANTED, 0, 1, "stays for ever"
     ),
     "one operation at a time": Mutation(_allow_concurrent_operations, OFF, 1, 1, "while Job a-startup runs"),
     "cancelled startups are ended": Mutation(
-        _override(StartupCanceller, "step", lambda *_: False), OFF, 1, 1, "stays for ever"
+        _remove_power_step(operations.cancel_unwanted_startup), OFF, 1, 1, "stays for ever"
     ),
     "orphaned pods are stopped": Mutation(
         _override(JobClient, "stop_orphaned_pods", lambda *_: False), OFF, 1, 1, "while pod"
@@ -261,7 +297,7 @@ MUTATIONS = {
         _override(SlotLocks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
     ),
     "the finalizer comes before the Job": Mutation(
-        _override(Startup, "_add_finalizer", lambda this, claim: claim), OFF, 1, 0, "does not remember"
+        _replace_callback(launch.add_claim_finalizer), OFF, 1, 0, "does not remember"
     ),
     "claims are written at the version that was read": Mutation(_disable_optimistic_locking, OFF, 1, 1, "moves from"),
     "pending shutdown": Mutation(
@@ -306,7 +342,7 @@ MUTATIONS = {
         "without being counted",
     ),
     "shutdown attempts have a bound": Mutation(
-        _override(shutdown, "next_attempt_or_retry_at", lambda attempts, *_: attempts + 1), READY, 1, 1, "in a row"
+        _override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1), READY, 1, 1, "in a row"
     ),
     "boots have a deadline": Mutation(
         _override(active_claim, "is_past_deadline", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
@@ -330,7 +366,7 @@ MUTATIONS = {
         hands=1,
     ),
     "the slot's finalizer is put back": Mutation(
-        _override(PendingShutdownTracker, "_needs_finalizer", lambda *_: False),
+        _override(pending_shutdown, "_needs_finalizer", lambda *_: False),
         READY,
         0,
         0,
@@ -338,7 +374,12 @@ MUTATIONS = {
         hands=1,
     ),
     "Jobs that were tampered with are ended": Mutation(
-        _override(TamperedJobCleaner, "delete_tampered", lambda *_: False), UNWANTED, 0, 0, "stays for ever", hands=1
+        _remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
+        UNWANTED,
+        0,
+        0,
+        "stays for ever",
+        hands=1,
     ),
     "a shutdown Job that is gone is given time": Mutation(
         _override(SlotSnapshot, "missing_shutdown_job", ""), UNWANTED, 0, 0, "just switched", hands=1
@@ -359,7 +400,7 @@ MUTATIONS = {
     ),
     "a window's end": Mutation(_remove_schedule_rule("6"), SCHEDULED, 1, 0, "long after its window"),
     "a machine goes off with its claim's end": Mutation(
-        _override(Shutdown, "_is_drain_obsolete", lambda *_: True), SCHEDULED, 1, 0, "runs on long after"
+        _replace_callback(shutdown.check_guards_uncached, _always_requeue), SCHEDULED, 1, 0, "runs on long after"
     ),
     "an open window claims the machine": Mutation(_remove_schedule_rule("7"), WINDOW_OPENS, 0, 0, "nobody asks"),
     "a schedule skips a reclaimed machine": Mutation(_ignore_reclaim_in_schedule, SCHEDULED, 1, 0, "owner's hands"),

@@ -218,16 +218,15 @@ class SystemUnderTest:
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_has_timed_out", lambda ejection, uid: self.stage.late())
         manager = _Manager(self.stage)
-        setup.setup_controllers(manager, SETTINGS, ControllerOptions())
+        deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions())
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]
         self._reclaim = manager.reconcilers["reclaim"]
         self._request = manager.reconcilers["owner-request"]
-        self._pulse = self._slot._snapshots._heartbeats
-        reversal = self._slot._startup_canceller
-        self._lost = (reversal._deleted_jobs, reversal._pods._observations, reversal._unlaunched._claim_uids)
-        self._slot._started_at = NOW - timedelta(seconds=TICK * OLDEST)
+        self._pulse = deps.heartbeats
+        self._lost = (deps.startup_canceller._deleted_jobs, deps.pods._observations, deps.unlaunched._claim_uids)
+        deps.started_at = NOW - timedelta(seconds=TICK * OLDEST)
         operations = manager.reconcilers["operation"]
         self._monitor = operations._monitor
         operations.track = self._ensure_monitor
@@ -260,7 +259,7 @@ class SystemUnderTest:
             elif which == "request":
                 self._request.reconcile(Request("", NODE))
             elif which == "monitor":
-                if self._monitor.step(NAMESPACE, SLOT) is not None:
+                if self._monitor(NAMESPACE, SLOT) is not None:
                     self.stage.monitoring = True
             else:
                 kind, _, name = which.partition(" ")

@@ -94,6 +94,7 @@ READABLE_CONDITIONS = {
     "INVALID_SLOT": "computed in the same reconcile, not read from the API server",
     "LOCKED": "selects the reason of a claim that missed its deadline",
     "MACHINE_OBSERVED_OFF": "stores when the kubelet heartbeat stopped",
+    "NEEDS_HUMAN": "the type of a guard's result, not read from the API server",
     "POWER_UNKNOWN": "used in messages only",
 }
 
@@ -222,10 +223,11 @@ def condition_constants(operand):
 
 
 def written_keys(tree):
-    """Yield the keys of dictionary literals and of item assignments."""
+    """Yield the keys of dictionary literals and of item assignments. `model_copy(update=...)` writes nothing."""
+    copies = {node.value for node in ast.walk(tree) if isinstance(node, ast.keyword) and node.arg == "update"}
     for node in ast.walk(tree):
         match node:
-            case ast.Dict(keys=keys):
+            case ast.Dict(keys=keys) if node not in copies:
                 yield from (key.value for key in keys if isinstance(key, ast.Constant))
             case ast.Subscript(slice=ast.Constant(value=str(key)), ctx=ast.Store()):
                 yield key

@@ -20,7 +20,7 @@ class FakeMonitor:
         self.result = None
         self.during_step = None
 
-    def step(self, namespace, name):
+    def __call__(self, namespace, name):
         if self.during_step is not None:
             self.during_step()
         if isinstance(self.result, Exception):

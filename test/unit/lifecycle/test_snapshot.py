@@ -9,8 +9,10 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.conditions import last_job_failure
+from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
-from homelab_autoscaler.lifecycle.jobs.unsuspend import rejection_reason
+from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
@@ -24,14 +26,21 @@ from homelab_autoscaler.phase import (
     next_event,
     state,
 )
+from homelab_autoscaler.settings import Settings
+
+
+def rejection_reason(snapshot, operation, claim_uid, job):
+    """Return the message of the first guard that blocks the suspended Job, or ""."""
+    blocked = first_blocker(GuardInput(operation, snapshot, Settings(), OperatorState(), claim_uid, job))
+    return blocked.message if blocked else ""
 
 
 def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
     job = make.job("startup", suspended=True)
-    snapshot = make.snapshot(make.claim(phase="booting", committed=True), jobs=[job])
+    snapshot = make.snapshot(make.claim(phase="booting", committed=True, attempt=1), jobs=[job])
     assert next_event(snapshot.decision_input()) is None
     assert next_event(snapshot.decision_input(unsuspending=job.uid)) is Operation.START_NODE
-    assert rejection_reason(snapshot, Operation.START_NODE, "uid-worker-01-7f4b9c00", job.uid) == ""
+    assert rejection_reason(snapshot, Operation.START_NODE, "uid-worker-01-7f4b9c00", job) == ""
 
 
 @pytest.mark.requirement("CLAIM-143")
@@ -43,26 +52,30 @@ def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
         (lambda m, c, j: m.snapshot(m.claim(phase="booting", committed=True, marked=True), jobs=[j]), "does not ask"),
         (lambda m, c, j: m.snapshot(c, jobs=[j], node=m.node()), "does not ask"),
         (lambda m, c, j: m.snapshot(c, jobs=[j, m.job("shutdown", name="other")]), "does not ask"),
-        (lambda m, c, j: None, "slot is gone"),
     ],
 )
 def test_uncached_check_rejects_startup_that_is_no_longer_needed(make, scope_of, why):
     job, claim = make.job("startup", suspended=True), make.claim(phase="booting", committed=True)
-    assert why in rejection_reason(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job.uid)
+    assert why in rejection_reason(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job)
+
+
+@pytest.mark.requirement("CLAIM-143")
+def test_uncached_check_rejects_startup_of_deleted_slot():
+    assert check_guards(None, Operation.START_NODE, None).message == "the slot is gone"
 
 
 @pytest.mark.requirement("CLAIM-146", "STATE-34")
 def test_uncached_check_rejects_second_power_on_for_same_claim(make):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
-    why = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job.uid)
+    why = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job)
     assert why == "the machine was asked to start already: one power-on per claim"
 
 
 def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     snapshot = make.snapshot(make.claim(phase="pending"), node=make.node(), jobs=[job])
-    assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job.uid)
+    assert rejection_reason(snapshot, Operation.SHUTDOWN_NODE, "", job)
 
 
 @pytest.mark.requirement("CLAIM-147")
@@ -70,18 +83,16 @@ def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
     job = make.job("shutdown", owner="uid-slot", suspended=True)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.at(600).isoformat()}})
     early = make.snapshot(node=make.node(), jobs=[job], slot=slot, at=599)
-    assert "gave the machine back" in rejection_reason(early, Operation.SHUTDOWN_NODE, "", job.uid)
+    assert "gave the machine back" in rejection_reason(early, Operation.SHUTDOWN_NODE, "", job)
     assert (
         rejection_reason(
-            make.snapshot(node=make.node(), jobs=[job], slot=slot, at=600), Operation.SHUTDOWN_NODE, "", job.uid
+            make.snapshot(node=make.node(), jobs=[job], slot=slot, at=600), Operation.SHUTDOWN_NODE, "", job
         )
         == ""
     )
     claim = make.claim(phase="ready", committed=True, marked=True)
     withdrawn = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
-    assert rejection_reason(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job.uid) == "", (
-        "a user requested the shutdown"
-    )
+    assert rejection_reason(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job) == "", "a user requested the shutdown"
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2026-03-04T09:48:15"])
@@ -500,5 +511,5 @@ def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make
 @pytest.mark.parametrize(("at", "why"), [(9, ""), (10, "the time of its claim is over")])
 def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, why):
     job = make.job("startup", suspended=True)
-    claim = make.claim(phase="booting", committed=True, spec={"expiresAt": make.at(10)})
-    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job.uid) == why
+    claim = make.claim(phase="booting", committed=True, attempt=1, spec={"expiresAt": make.at(10)})
+    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job) == why

@@ -161,13 +161,13 @@ CLAIMS = [
     None,
     *(ClaimInput(phase, deleting=marked, uid="u", name="c") for phase in ClaimPhase for marked in (False, True)),
 ]
-BOOLEAN_INPUTS = [name for name in Input.__slots__ if name not in {"claim", "power"}]
+BOOLEAN_INPUTS = [name for name in Input.__slots__ if name not in {"claim", "power", "unrecorded_operation"}]
 EVERY_INPUT = [
     Input(claim=claim, power=power, **dict(zip(BOOLEAN_INPUTS, values, strict=True)))
     for claim, power in itertools.product(CLAIMS, PowerState)
     for values in itertools.product((False, True), repeat=len(BOOLEAN_INPUTS))
 ]
-"""All possible inputs. Random sampling would miss rare ones, such as a ready machine with no blockers."""
+"""All inputs without an unrecorded operation. Random sampling would miss rare ones."""
 
 STATES_BY_PHASE = {
     SlotPhase.OFF: {S.SHUTDOWN},
@@ -196,6 +196,14 @@ def test_operation_is_always_valid_in_current_state():
     for value in EVERY_INPUT:
         needed = {None: set(S), START: {S.SHUTDOWN}, STOP: {S.READY}}
         assert state(value) in needed[next_event(value)]
+
+
+@pytest.mark.parametrize(("operation", "expected"), [(START, S.STARTINGUP), (STOP, S.SHUTTINGDOWN)])
+def test_unrecorded_operation_keeps_state_transitional_and_blocks_next_operation(operation, expected):
+    for claim, power in itertools.product(CLAIMS, PowerState):
+        value = Input(claim=claim, power=power, unrecorded_operation=operation)
+        assert (state(value), next_event(value)) == (expected, None)
+        assert derive(value) is derive(Input(claim=claim, power=power))
 
 
 @pytest.mark.requirement("STATE-4")

@@ -7,8 +7,10 @@ import pytest
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.lifecycle.jobs.unsuspend import rejection_reason
+from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards import first_blocker
 from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import (
     ClaimPause,
     FreezeAnnotation,
@@ -84,14 +86,14 @@ def test_dry_run_freezes_every_pool(make, make_pool):
 @pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
 def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool, operation):
     boots = operation is Operation.START_NODE
-    claim = make.claim(phase="booting" if boots else "ready", committed=True, marked=not boots)
+    claim = make.claim(phase="booting" if boots else "ready", committed=True, marked=not boots, attempt=1)
     job = make.job("startup" if boots else "shutdown", suspended=True)
     node = None if boots else make.node()
 
     def asked(group, at=10):
-        return rejection_reason(
-            make.snapshot(claim, jobs=[job], node=node, group=group, at=at), operation, claim.uid, job.uid
-        )
+        snapshot = make.snapshot(claim, jobs=[job], node=node, group=group, at=at)
+        blocked = first_blocker(GuardInput(operation, snapshot, Settings(), OperatorState(), claim.uid, job))
+        return blocked.message if blocked else ""
 
     assert asked(None) == ""
     assert asked(make_frozen_pool(0, 60)) == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
