@@ -80,12 +80,12 @@ def test_days_older_than_31_are_dropped_but_stay_in_total():
     )
 
 
-@pytest.mark.parametrize(("released", "hours"), [(NOON + 3 * HOUR, 1), (None, 0)])
-def test_boot_counts_from_job_unsuspend_if_known(released, hours):
+@pytest.mark.parametrize(("unsuspended_at", "hours"), [(NOON + 3 * HOUR, 1), (None, 0)])
+def test_boot_counts_from_job_unsuspend_if_known(unsuspended_at, hours):
     booting = record_state(
         record_state(new_slot(idle=1000), EnergyState.OFF, NOON), EnergyState.ON, NOON + HOUR, running=False
     )
-    off = record_state(booting, EnergyState.OFF, NOON + 4 * HOUR, released=released)
+    off = record_state(booting, EnergyState.OFF, NOON + 4 * HOUR, unsuspended_at=unsuspended_at)
     used = slot_energy(off, None, NOON + 4 * HOUR).periods[EnergyPeriod.TODAY]
     assert (used.on_hours, used.saved_kwh) == (hours, 4 - hours)
 
@@ -270,20 +270,20 @@ def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
 
 
 @pytest.mark.parametrize(
-    ("released", "start"), [(None, 300), (at(50), 300), (at(100), 100), (at(250), 250), (at(400), 300)]
+    ("unsuspended_at", "start"), [(None, 300), (at(50), 300), (at(100), 100), (at(250), 250), (at(400), 300)]
 )
-def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(released, start):
+def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(unsuspended_at, start):
     off = record_state(record_state(new_slot(idle=10), EnergyState.ON, NOON), EnergyState.OFF, at(100))
-    assert record_state(off, EnergyState.ON, at(300), released=released).status.energy.without_days().open.start == at(
-        start
-    )
+    assert record_state(
+        off, EnergyState.ON, at(300), unsuspended_at=unsuspended_at
+    ).status.energy.without_days().open.start == at(start)
 
 
 @pytest.mark.parametrize(
     ("seen", "source"),
     [
         ({"running": False}, None),
-        ({"running": False, "released": NOON}, "declared"),
+        ({"running": False, "unsuspended_at": NOON}, "declared"),
         ({"reading_due": True}, None),
         ({"startup_joules": 0}, "measured"),
     ],
@@ -299,7 +299,7 @@ def test_time_without_a_leader_is_recorded_as_unknown():
         record_state(new_slot(idle=10), EnergyState.ON, NOON),
         EnergyState.OFF,
         at(100),
-        away=[ManagerOutage(start=at(10), until=at(40))],
+        absences=[ManagerOutage(start=at(10), until=at(40))],
     )
     assert recorded_days(off) == [
         {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}

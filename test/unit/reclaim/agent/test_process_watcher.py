@@ -163,11 +163,11 @@ def test_event_buffer_overflow_triggers_full_scan(
         def __init__(self):
             super().__init__(buffer=4096)
 
-        def hear(self):
+        def read(self):
             may_read.wait()
-            return super().hear()
+            return super().read()
 
-        def proves_programs(self):
+        def probe_exec(self):
             return kernel_events.EventBatch(frozenset(), 0, lost=False)
 
     monkeypatch.setattr(process_watcher, "KernelEvents", Slow)
@@ -191,10 +191,10 @@ def test_watcher_still_matches_when_event_source_stops_delivering(
         def fileno(self):
             return self._never
 
-        def proves_programs(self):
+        def probe_exec(self):
             return kernel_events.EventBatch(frozenset(), 0, lost=False)
 
-        def proves_itself(self):
+        def probe_rename(self):
             return None
 
         def close(self):
