@@ -117,7 +117,7 @@ def test_failed_startup_falls_back_to_another_group_quickly(env, every_generatio
     env.pod("3")
     begun = env.clock.monotonic()
     env.until(lambda: "b-0" in env.wanted())
-    assert [entry.about for entry in env.journal("ScaledUp")] == ["a", "b"]
+    assert [entry.subject for entry in env.journal("ScaledUp")] == ["a", "b"]
     assert env.clock.monotonic() - begun < 120
 
 
@@ -131,7 +131,7 @@ def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_gener
         env.pod()
     env.until(lambda: env.journal("ScaleUpFailed"))
     (failure,) = env.journal("ScaleUpFailed")
-    assert failure.about == "a"
+    assert failure.subject == "a"
     assert "StartupJobFailed" in failure.text
     assert "slot a-0" in failure.text
     assert env.autoscaler.memory.is_backed_off("a", env.clock.monotonic())

@@ -112,7 +112,7 @@ def test_window_follows_wall_clock_around_offset_changes(part):
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("shift", UNUSUAL_SHIFTS, ids=lambda shift: shift.zone)
 def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
-    assert [found.started_at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
+    assert [found.at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
     assert zones.next_offset_change(zones.load_zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
     for schedule in range(SCHEDULES_PER_KIND):
         check_random_schedule(shift.zone, shift.at, schedule)
