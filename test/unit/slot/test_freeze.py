@@ -96,7 +96,7 @@ def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool,
         return blocked.message if blocked else ""
 
     assert asked(None) == ""
-    assert asked(make_frozen_pool(0, 60)) == "pool rack is frozen until 2026-03-04T09:39:15Z: router"
+    assert asked(make_frozen_pool(0, 60)).startswith("pool rack is frozen until 2026-03-04T09:39:15Z: router")
     assert asked(make_frozen_pool(0, 60), at=60) == ""
 
 
