@@ -20,7 +20,12 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.status import is_condition_true
-from homelab_autoscaler.controllers.claim.cleanup import claims_to_summarize, reconcile_deleting, record_summary
+from homelab_autoscaler.controllers.claim.cleanup import (
+    claims_to_summarize,
+    complete_expired,
+    reconcile_deleting,
+    record_summary,
+)
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle.api_denials import SlotKey
@@ -102,10 +107,7 @@ def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
     if claim.committed or claim.phase is not ClaimPhase.PENDING:
         deps.claim_factory.expire(claim)
         return
-    expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
-    deps.claim_status.transition(
-        claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {expires_at}: no boot had begun"
-    )
+    complete_expired(deps, claim)
 
 
 def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:

@@ -9,6 +9,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
@@ -58,6 +59,14 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         return None
     update_kubelet_alive_condition(deps, snapshot, claim)
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+
+
+def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Complete a claim that expired before its startup began."""
+    expires_at = format_time(claim.spec.expires_at) if claim.spec.expires_at else ""
+    deps.claim_status.transition(
+        claim, ClaimPhase.COMPLETED, Reason.EXPIRED, f"wanted until {expires_at}: no boot had begun"
+    )
 
 
 def _complete(
