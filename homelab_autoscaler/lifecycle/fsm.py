@@ -7,6 +7,11 @@ A callback that cannot finish, such as a drain with pods left, raises `RequeueEr
 a later reconcile runs the callbacks again from the start. Every callback is idempotent, so this also recovers from a
 crash. Only `unsuspend_job` lets a power command leave the cluster.
 
+The slot controller triggers StartNode when a claim requests a machine that is off, and ShutdownNode when a machine is
+on, or may be on, without such a claim. That includes the machine of a failed startup, and retries of a failed shutdown.
+A drain therefore runs in state `ready`. The Job monitor triggers the events that end an operation. Once the kubelet's
+heartbeat has stopped after a shutdown, the claim controller deletes the Node and removes the claim's finalizer.
+
 See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
 
@@ -48,7 +53,7 @@ class Transition:
 
 
 def guards_allow(ctx: TransitionContext) -> bool:
-    """Return whether every guard of the operation passes. The lists are in `guards`."""
+    """Return whether every guard of the operation passes. See the two lists in `guards.py`."""
     return ctx.blocked is None
 
 
@@ -57,7 +62,7 @@ READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
 
 # fmt: off
 TRANSITIONS: Final = (
-    # A superseded claim has just powered the machine on, so no second command is needed.
+    # The claim that this one replaced has already sent the power-on command.
     Transition(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow, startup.can_take_over),
@@ -92,7 +97,7 @@ TRANSITIONS: Final = (
         conditions=(readiness.gate_passed,),
         before=(readiness.mark_claim_ready, readiness.unlock_and_report),
     ),
-    # The claim was released while the Job ran. A shutdown follows.
+    # The claim was released while the Job ran, so the readiness gate was skipped. A shutdown follows.
     Transition(
         EndEvent.JOB_COMPLETED, STARTINGUP, READY,
         before=(startup_monitor.unlock,),
@@ -110,7 +115,7 @@ TRANSITIONS: Final = (
         EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_claim, startup_monitor.unlock),
     ),
-    # The startup has exceeded every other limit.
+    # Last resort for a startup that no timeout has ended. The callback also removes the lock.
     Transition(
         EndEvent.FORCE_CLEANUP, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_stuck_claim,),
@@ -165,7 +170,7 @@ TRANSITIONS: Final = (
 
 
 def build_machine(transitions: Iterable[Transition]) -> Machine:
-    """Return a machine without models. It holds no state, so all slots and threads share it."""
+    """Return a `transitions.Machine` with no bound objects. It holds no state, so all slots and threads share it."""
     machine = Machine(model=None, states=MachineState, initial=None, auto_transitions=False)
     for row in transitions:
         machine.add_transition(

@@ -1,7 +1,8 @@
 """The callbacks of the ShutdownNode transition, which drains a machine and launches its shutdown Job.
 
 `fsm` lists them in order. They run in every reconcile until the drain is finished. All progress is stored on API
-objects, so any process can continue after a crash. See docs/design/crash-safety.md.
+objects, so any process can continue after a crash. Each shutdown Job has a sequence number, a counter on the slot that
+is part of the Job's name. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ def stop_orphaned_pods(ctx: TransitionContext) -> None:
 
 
 def check_guards_uncached(ctx: TransitionContext) -> None:
-    """Ask the API server before a drain begins. A stale cache could evict the pods of a machine that was just claimed."""
+    """Run the guards again on an uncached read before a drain begins. The machine may have just been claimed."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
     if node is None or not snapshot.needs_drain or current_drain_start(snapshot) is not None:
         return
@@ -68,7 +69,7 @@ def dry_run_job(ctx: TransitionContext) -> None:
     reuse_sequence = can_reuse_sequence(ctx.snapshot)
     if reuse_sequence and not ctx.snapshot.shutdown_record.lost_reason:
         return  # Once per sequence number is enough.
-    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot) + (not reuse_sequence))
+    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot) + (0 if reuse_sequence else 1))
     try:
         ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), (ctx.claim or ctx.slot).uid)
     except JobNameConflictError as error:
@@ -89,7 +90,7 @@ def lock_slot(ctx: TransitionContext) -> None:
     drain_start = current_drain_start(snapshot)
     annotations = {}
     if not can_reuse_sequence(snapshot):
-        # An unclaimed machine may have been claimed since the previous attempt, unless that attempt's Job still exists.
+        # Restart the drain timer of an unclaimed machine. It may have been used since the previous attempt.
         if ctx.claim is None and not any(job.name == record.job_name for job in snapshot.jobs):
             drain_start = None
         sequence = shutdown_sequence(ctx.slot) + 1
@@ -126,10 +127,9 @@ def wait_for_volumes(ctx: TransitionContext) -> None:
 
 
 def confirm_drain_uncached(ctx: TransitionContext) -> None:
-    """Drain what only an uncached read shows, before the Job is created.
+    """Check the drain again without the cache, before the Job is created.
 
-    With a stale Node cache, the uncached check would otherwise delete Job after Job, while the cached drain finds
-    nothing to do.
+    Otherwise a stale Node cache would make the operator create Jobs that the final check keeps deleting.
     """
     deps, snapshot, record = ctx.deps, ctx.snapshot, ShutdownRecord.read(ctx.slot)
     uncached = deps.uncached_snapshots.read(*snapshot.key)
@@ -169,8 +169,8 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 def count_attempt(ctx: TransitionContext) -> None:
     """Record the Job before it can run, so that it is assumed to have run if it later disappears."""
     name, record = ctx.require_job().name, ShutdownRecord.read(ctx.slot)
-    number = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
-    attempt = 1 if isinstance(number, datetime) else number
+    number_or_pause = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
+    attempt = 1 if isinstance(number_or_pause, datetime) else number_or_pause  # A pause restarts the count.
     with _roll_back_if_denied(ctx):
         if ctx.claim is None:
             if record.job_name == name and record.counted_job != name:

@@ -1,4 +1,4 @@
-"""Subscribes to the exec and rename events of the Linux process connector over netlink.
+"""Subscribes to the exec and process name change events of the Linux process connector over netlink.
 
 The connector only works in the host's namespaces. In other namespaces the kernel may silently ignore a subscription,
 and events may still arrive while another process is subscribed. Only the kernel's acknowledgement proves that the
