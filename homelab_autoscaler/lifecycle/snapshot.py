@@ -452,7 +452,9 @@ class SlotSnapshot:
         shutdown_job = self.unrecorded_shutdown_job
         if is_open or self.missing_shutdown_job or (shutdown_job is not None and shutdown_job.uid != unsuspending):
             return Operation.SHUTDOWN_NODE
-        return Operation.START_NODE if self.unrecorded_startup_job is not None else None
+        startup_jobs = self.unfinished_jobs(names.JOB_TYPE_STARTUP)
+        is_running = any(not job.suspended and job.uid != unsuspending for job in startup_jobs)
+        return Operation.START_NODE if is_running or self.unrecorded_startup_job is not None else None
 
     def decision_input(self, *, unsuspending: str = "") -> Input:
         """Build the input of the decision table.

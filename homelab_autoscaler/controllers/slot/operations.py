@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
-from homelab_autoscaler.lifecycle.lock import LockHeldError, read_lock
+from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_or_requeue, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
@@ -88,8 +88,10 @@ def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
         case Operation.START_NODE if claim and startup_job and not claim.wants_machine:
             if (error := deps.locks.conflict(snapshot.slot)) is not None:
                 return _report_lock(deps, snapshot, error) | STOP
+            if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
+                deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)  # Only the lock's owner can release it.
             # With a stale cache, the lock that is released could already be that of the following shutdown.
-            if read_lock(shutdown_monitor.latest_slot(deps, snapshot)) == read_lock(snapshot.slot):
+            elif read_lock(shutdown_monitor.latest_slot(deps, snapshot)) == read_lock(snapshot.slot):
                 end_or_requeue(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, startup_job))
         case _:
             return CONTINUE
@@ -139,6 +141,8 @@ def _handle_blocked(
     if blocked.condition_type == SlotCondition.LOCKED:
         return result | _report_deferred(deps, snapshot, blocked.message)
     if ctx.job is not None:
+        if blocked.effect is not Effect.PAUSE and not _may_discard(deps, snapshot, ctx.job):
+            return StepResult(deps.soon(snapshot.now), monitor=True)
         (startup.discard_job if operation is Operation.START_NODE else rollback.discard_job)(ctx, blocked)
     elif operation is Operation.SHUTDOWN_NODE and blocked.effect is Effect.PAUSE:
         rollback.pause_drain(deps, snapshot)
@@ -158,6 +162,15 @@ def _handle_blocked(
     if claim is not None and blocked.extends_deadline:
         deps.claim_status.extend_deadline(claim, snapshot.slot, deps.settings)
     return result
+
+
+def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+    """Return whether the API server confirms that the Job is still suspended and is not another manager's."""
+    uncached = deps.uncached_snapshots.read(*snapshot.key)
+    if uncached is None:
+        return True
+    is_suspended = any(entry.uid == job.uid and entry.suspended for entry in uncached.jobs)
+    return is_suspended and deps.locks.conflict(uncached.slot) is None
 
 
 def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
