@@ -133,7 +133,13 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
         default=None,
     )
     record = snapshot.shutdown_record
-    if record.last_error and (newest is None or record.claim_uid in {newest.uid, snapshot.slot.uid}):
+    if newest is None or record.claim_uid == newest.uid:
+        is_shutdown_latest = True
+    else:
+        # A shutdown without a claim has no claim UID. Only a claim that was created after it makes it outdated.
+        created_at = newest.metadata.creation_timestamp or snapshot.now
+        is_shutdown_latest = not record.claim_uid and created_at <= (record.ended_at or snapshot.now)
+    if record.last_error and is_shutdown_latest:
         message = f"a shutdown Job failed: {record.last_error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import re
 import threading
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
@@ -155,6 +155,10 @@ class JobPodInspector:
 
     def observe(self, job: Job) -> None:
         """Record the current state of the Job's pods, so that it is still known after they are deleted."""
+        self._observe(job)
+
+    def _observe(self, job: Job) -> _JobObservation:
+        """Record the state of the Job's pods and return a copy, which other threads cannot change or evict."""
         pods = self._list_pods(job)
         node_ready = {name: self._is_node_ready(name) for name in {pod.spec.node_name for pod in pods} if name}
         with self._lock:
@@ -174,13 +178,11 @@ class JobPodInspector:
                 if problem or (pod.ever_ran and not pod.deleting):
                     observation.problem = problem
             observation.unfinished_pods = frozenset(pod.uid for pod in pods if not pod.ended)
+            return replace(observation, pods=dict(observation.pods))
 
     def run_status(self, job: Job, ended: datetime, now: datetime) -> RunStatus:
         """Return whether a Job that ended at `ended` ever ran. Call again while the result is UNDETERMINED."""
-        self.observe(job)
-        with self._lock:
-            observation = self._observations[job.uid]
-        status = self._classify(job, observation)
+        status = self._classify(job, self._observe(job))
         return (
             RunStatus.MAY_HAVE_RUN if status is RunStatus.UNDETERMINED and now >= ended + self.pod_timeout else status
         )
@@ -218,16 +220,13 @@ class JobPodInspector:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
         if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
             return None
-        self.observe(job)
-        with self._lock:
-            results = [pod.driver_exit for pod in self._observations[job.uid].pods.values()]
+        results = [pod.driver_exit for pod in self._observe(job).pods.values()]
         return next((result for result in results if result is not None), None)
 
     def was_unreachable(self, job: Job) -> bool:
         """Return whether the Job's power driver could not reach its target. Call `run_status` first."""
         with self._lock:
-            observation = self._observations.get(job.uid)
-        results = [pod.driver_exit for pod in observation.pods.values()] if observation else []
+            results = [pod.driver_exit for pod in self._observations.get(job.uid, _JobObservation()).pods.values()]
         return bool(results) and all(result is not None and result.unreachable for result in results)
 
     def _classify(self, job: Job, observation: _JobObservation) -> RunStatus:

@@ -103,7 +103,7 @@ class StartupsInProgress:
         self._now = now
         self._settings = settings
         self._booting_by_circuit: dict[str, set[NamespacedName]] = {}
-        self._requests_by_pool: dict[NamespacedName, dict[str, datetime]] = {}
+        self._requests_by_pool: dict[NamespacedName, list[tuple[str, datetime]]] = {}
 
     def check(self, request: StartupRequest) -> ThrottleWait | None:
         """Return why the startup must wait, or None if it may begin now."""
@@ -112,10 +112,11 @@ class StartupsInProgress:
             if limit is not None and len(self._booting_slots(request.circuit) - {request.slot}) >= limit:
                 return ThrottleWait(conditions.circuit_busy(request.circuit, limit), None)
         if request.spacing:
+            # A time far in the future comes from a wrong clock. Counting it would block the pool until then.
             other_requests = [
                 at
-                for claim_uid, at in self._pool_power_requests(request.pool).items()
-                if claim_uid != request.claim_uid
+                for claim_uid, at in self._pool_power_requests(request.pool)
+                if claim_uid != request.claim_uid and at <= self._now + request.spacing
             ]
             until = max(other_requests) + request.spacing if other_requests else self._now
             if self._now < until:
@@ -126,7 +127,7 @@ class StartupsInProgress:
         """Count this startup in later checks."""
         if request.circuit:
             self._booting_slots(request.circuit).add(request.slot)
-        self._pool_power_requests(request.pool)[request.claim_uid] = self._now
+        self._pool_power_requests(request.pool).append((request.claim_uid, self._now))
 
     def _booting_slots(self, circuit: str) -> set[NamespacedName]:
         """Return the slots on the circuit whose machines are booting."""
@@ -159,14 +160,11 @@ class StartupsInProgress:
         created = job.metadata.creation_timestamp or self._now
         return job.suspended and self._now >= created + timedelta(seconds=self._settings.stuck_threshold())
 
-    def _pool_power_requests(self, pool: NamespacedName) -> dict[str, datetime]:
-        """Return the time of the latest power request for each claim UID in the pool."""
+    def _pool_power_requests(self, pool: NamespacedName) -> list[tuple[str, datetime]]:
+        """Return (claim UID, time) for each known power request in the pool."""
         if pool not in self._requests_by_pool:
-            latest: dict[str, datetime] = {}
-            for slot in self._source.slots_in_pool(pool):
-                for claim_uid, at in self._slot_power_requests(slot):
-                    latest[claim_uid] = max(min(at, self._now), latest.get(claim_uid, at))
-            self._requests_by_pool[pool] = latest
+            slots = self._source.slots_in_pool(pool)
+            self._requests_by_pool[pool] = [entry for slot in slots for entry in self._slot_power_requests(slot)]
         return self._requests_by_pool[pool]
 
     def _slot_power_requests(self, slot: Node) -> Iterable[tuple[str, datetime]]:

@@ -1,5 +1,6 @@
 import json
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 from harness.builders import timestamp_at
@@ -16,6 +17,7 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
 from homelab_autoscaler.phase import (
     MachineState,
@@ -426,7 +428,6 @@ def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, c
         ("failed", "StartupJobTimeout", None, ("StartupJobTimeout", "no image")),
         ("failed", "StartupJobFailed", "older-claim", ("StartupJobFailed", "no image")),
         ("failed", "StartupJobFailed", CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
-        ("failed", "DeadlineExceeded", "uid-worker-01", ("ShutdownJobFailed", "a shutdown Job failed: no route")),
         (None, None, CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
         ("failed", "DeadlineExceeded", None, None),
         ("pending", None, CLAIM, None),
@@ -441,6 +442,15 @@ def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(m
     assert [(c.type, c.status, c.reason, c.message) for c in found] == (
         [("JobFailed", "True", *expected)] if expected else []
     )
+
+
+@pytest.mark.parametrize(("created", "expected"), [(-900, "ShutdownJobFailed"), (-10, "StartupJobFailed")])
+def test_failed_shutdown_without_claim_is_reported_unless_a_claim_is_newer(make, created, expected):
+    record = ShutdownRecord().started(make.at(-70), timedelta(hours=1), "worker-01-shutdown-1", "")
+    record = record.ended(make.at(-60), never_ran=False, unreachable=False, last_error="no route")
+    claim = make.claim(phase="failed", created=created, reason="StartupJobFailed", message="no image")
+    snapshot = make.snapshot(claim, slot=slot_with(make, json.loads(record.serialize())))
+    assert [condition.reason for condition in last_job_failure(snapshot)] == [expected]
 
 
 def test_jobs_are_looked_up_by_name_for_active_claims_and_pending_shutdowns(make):

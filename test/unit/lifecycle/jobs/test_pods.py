@@ -1,5 +1,7 @@
 """How the cause of a Job failure is derived from pod status and events."""
 
+from contextlib import nullcontext
+from datetime import datetime
 from types import SimpleNamespace
 
 import pytest
@@ -141,3 +143,17 @@ def test_newest_warning_is_the_cause(field):
 def test_driver_result_is_read_from_its_terminated_container(container, result):
     assert read_driver_exit(JOB, pod(container)) == result
     assert read_driver_exit(Job.from_json({"metadata": {"name": "script"}}), pod(container)) is None
+
+
+def test_result_survives_eviction_by_another_thread():
+    listed = SimpleNamespace(items=[pod(terminated("power", 0, "on: redfish"))])
+    pods = JobPodInspector(SimpleNamespace(list=lambda *_, **__: listed), Settings())
+
+    class EvictingLock(nullcontext):
+        def __exit__(self, *_):
+            pods._observations.clear()
+
+    pods._lock = EvictingLock()
+    now = datetime.fromisoformat(THEN)
+    assert pods.run_status(JOB, now, now) is RunStatus.MAY_HAVE_RUN
+    assert pods.driver_exit(JOB) == DriverExit(0, "on: redfish")

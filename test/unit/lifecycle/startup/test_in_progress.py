@@ -189,3 +189,10 @@ def test_a_circuit_with_more_boots_than_its_limit_is_busy(make, settings, make_o
         )
     )
     assert present.check(startup_request(make, circuit="garage")).condition.reason == "CircuitBusy"
+
+
+@pytest.mark.parametrize(("ahead", "wait"), [(2, 32), (30, 60), (31, None), (86400, None)])
+def test_future_power_request_counts_only_within_one_boot_spacing(make, settings, make_other_slot, ahead, wait):
+    view = FakeClusterView(make_other_slot(), [other_claim(make, powerRequestedAt=timestamp(make, ahead))])
+    found = wait_reason(make, settings, view, spacing=timedelta(seconds=30))
+    assert (found and found[1]) == (wait and make.at(wait))
