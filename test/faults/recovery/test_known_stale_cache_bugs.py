@@ -8,6 +8,7 @@ waits until the cache contains the operator's own writes.
 
 import pytest
 from virtual.operator import OperatorKilled, pause_watch_events
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -54,6 +55,27 @@ def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_ch
     assert cluster.commands() == ["on"]
     assert len(created_jobs(cluster, "startup")) == 1
     assert cluster.target() == 1
+
+
+def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster):
+    cluster.machine(boot_seconds=15)
+    cluster.script("on", "m", seconds=10)
+    operator = cluster.operator
+
+    def freeze_job_cache():
+        operator.sync_caches()
+        operator.paused_kinds.add(Job)
+
+    RequestHook(cluster, is_job_creation, action=freeze_job_cache)
+    claim = cluster.claim()
+    resync_repeatedly(cluster, 5)
+    (cached_job,) = operator.cache.of[Job].list()
+    assert cached_job.suspended
+    assert operator.cache.of[NodeClaim].get(claim.name, "lab").status.power_requested_at is not None
+    assert [(job.uid, job.suspended, job.deleting) for job in cluster.jobs()] == [(cached_job.uid, False, False)]
+    operator.paused_kinds.clear()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow

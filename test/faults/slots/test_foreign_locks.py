@@ -406,3 +406,17 @@ class TestWaitingCondition:
         cluster.start()
         cluster.until("waits", lambda: self.waiting_reason(cluster) == "ReturnGrace", within=60)
         assert cluster.commands() == ["on"]
+
+
+def test_expired_startup_lock_without_owner_does_not_delay_shutdown(cluster):
+    cluster.machine(boot_seconds=15)
+    claim = cluster.ready()
+    assert [job.succeeded for job in cluster.jobs()] == [True]
+    cluster.kill()
+    add_foreign_lock(cluster, "scale-up", 300, "firmware-flow/0")
+    annotate(cluster, {names.ANNOTATION_LOCK_OWNER: None})
+    cluster.delete_claim(claim)
+    cluster.start()
+    cluster.run(295)
+    assert cluster.commands() == ["on"]
+    cluster.until("power-off sent", lambda: cluster.commands() == ["on", "off"], within=30)

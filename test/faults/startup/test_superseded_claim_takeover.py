@@ -8,6 +8,7 @@ from virtual.queries import is_off_and_idle
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.lock import read_lock
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
 
@@ -267,6 +268,22 @@ def test_hanging_job_of_superseded_claim_is_deleted_after_timeout(cluster):
     cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=40)
     assert (cluster.clock.now() - job.status.start_time).total_seconds() == 27
     cluster.until("powered on again", lambda: cluster.commands() == ["on", "on"], within=10)
+
+
+def test_job_of_superseded_claim_is_monitored_after_restart(cluster):
+    cluster.settings = Settings(job_timeout=20, monitor_poll=7)
+    cluster.restart()
+    cluster.machine(dead=True)
+    cluster.script("on", "m", seconds=100)
+    claim_until_power_on(cluster)
+    (job,) = cluster.jobs()
+    new = cluster.create_manual_claim("newer")
+    cluster.run(2)
+    operator = cluster.restart()
+    cluster.run(10)
+    assert (cluster.phase(new), cluster.node()) == ("pending", None)
+    assert read_lock(cluster.slot()).holder[0] == operator.leadership.identity
+    cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=20)
 
 
 def test_previous_job_missing_from_cache_is_not_repeated(cluster):
