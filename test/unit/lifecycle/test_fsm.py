@@ -1,66 +1,115 @@
+"""The edges of the state machine. test/faults/slots/test_transitions.py tests what its callbacks do."""
+
 import itertools
+from dataclasses import replace
 
 import pytest
+from harness.builders import Builders
 from transitions import MachineError
 
-from homelab_autoscaler.lifecycle.fsm import _MACHINE, TRANSITIONS, LifecycleEvent, NodeFSM
-from homelab_autoscaler.phase import MachineState
+from homelab_autoscaler import phase
+from homelab_autoscaler.lifecycle import fsm
+from homelab_autoscaler.lifecycle.transition import EndEvent, RequeueError, TransitionContext
+from homelab_autoscaler.phase import MachineState, Operation
 
 SPECIFIED = {
-    ("StartNode", "shutdown", "startingup"),
-    ("ShutdownNode", "ready", "shuttingdown"),
-    ("JobCompleted", "startingup", "ready"),
-    ("JobCompleted", "shuttingdown", "shutdown"),
-    ("JobFailed", "startingup", "shutdown"),
-    ("JobFailed", "shuttingdown", "ready"),
-    ("JobTimeout", "startingup", "shutdown"),
-    ("JobTimeout", "shuttingdown", "ready"),
-    ("ForceCleanup", "startingup", "shutdown"),
-    ("ForceCleanup", "shuttingdown", "shutdown"),
+    ("StartNode", "shutdown"): "startingup",
+    ("ShutdownNode", "ready"): "shuttingdown",
+    ("JobCompleted", "startingup"): "ready",
+    ("JobCompleted", "shuttingdown"): "shutdown",
+    ("JobFailed", "startingup"): "shutdown",
+    ("JobFailed", "shuttingdown"): "ready",
+    ("JobTimeout", "startingup"): "shutdown",
+    ("JobTimeout", "shuttingdown"): "ready",
+    ("ForceCleanup", "startingup"): "shutdown",
+    ("ForceCleanup", "shuttingdown"): "shutdown",
 }
-TABLE = {(LifecycleEvent(event), MachineState(origin)): MachineState(to) for event, origin, to in SPECIFIED}
+EVENTS = {event.value: event for event in (*Operation, *EndEvent)}
+
+build = Builders()
+SNAPSHOTS = {
+    "shutdown": build.snapshot(),
+    "startingup": build.snapshot(build.claim(phase="booting", committed=True, powerRequestedAt=build.now)),
+    "ready": build.snapshot(node=build.node()),
+    "shuttingdown": build.snapshot(node=build.node(), jobs=[build.job("shutdown")]),
+}
 
 
-@pytest.mark.requirement("CLAIM-74", "STATE-53")
-@pytest.mark.parametrize(("event", "origin"), list(itertools.product(LifecycleEvent, MachineState)))
-def test_event_follows_its_transition_or_raises_without_side_effects(event, origin):
-    fsm, done = NodeFSM(origin), []
-    if (event, origin) in TABLE:
-        assert fsm.trigger(event, lambda: done.append(event)) is TABLE[event, origin]
-        assert done == [event]
-    else:
-        with pytest.raises(MachineError):
-            fsm.trigger(event, lambda: done.append(event))
-        assert fsm.state is origin
-        assert done == []
+def fsm_in(state):
+    return fsm.NodeFSM(TransitionContext(None, SNAPSHOTS[state]))
+
+
+@pytest.fixture
+def use_callback(monkeypatch):
+    """Return a function that gives every transition the same callback and conditions."""
+
+    def use(callback, conditions=()):
+        rows = (replace(row, before=(callback,), conditions=conditions) for row in fsm.TRANSITIONS)
+        monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(rows))
+
+    return use
+
+
+@pytest.mark.parametrize("state", MachineState)
+def test_initial_state_is_derived_from_snapshot(state):
+    assert fsm_in(state).state is phase.state(SNAPSHOTS[state].decision_input()) is state
 
 
 @pytest.mark.requirement("CLAIM-73", "STATE-52")
 def test_transitions_match_specification():
-    assert {(event.value, origin.value, to.value) for event, origin, to in TRANSITIONS} == SPECIFIED
+    edges = {
+        (event, MachineState[row.source], MachineState[row.dest])
+        for event in fsm.MACHINE.events
+        for row in fsm.MACHINE.get_transitions(event)
+    }
+    assert edges == {(event, source, dest) for (event, source), dest in SPECIFIED.items()}
+
+
+@pytest.mark.requirement("CLAIM-74", "STATE-53")
+@pytest.mark.parametrize(("event", "source"), list(itertools.product(EVENTS, SNAPSHOTS)))
+def test_event_follows_its_transition_or_raises_without_side_effects(event, source, use_callback):
+    calls = []
+    use_callback(calls.append)
+    machine = fsm_in(source)
+    if (event, source) in SPECIFIED:
+        assert machine.trigger(EVENTS[event])
+        assert (machine.state, len(calls)) == (SPECIFIED[event, source], 1)
+    else:
+        with pytest.raises(MachineError):
+            machine.trigger(EVENTS[event])
+        assert (machine.state, calls) == (source, [])
 
 
 @pytest.mark.requirement("CLAIM-75", "STATE-54")
-@pytest.mark.parametrize(("event", "origin", "to"), TRANSITIONS)
-def test_failing_action_aborts_transition(event, origin, to):
-    def work():
-        raise RuntimeError("the API server said no")
+@pytest.mark.parametrize(("event", "source"), SPECIFIED)
+def test_callback_that_raises_aborts_transition(event, source, use_callback):
+    def requeue(_ctx):
+        raise RequeueError(None)
 
-    fsm = NodeFSM(origin)
-    with pytest.raises(RuntimeError, match="said no"):
-        fsm.trigger(event, work)
-    assert fsm.state is origin
-    fsm.trigger(event, lambda: None)
-    assert fsm.state is to
+    use_callback(requeue)
+    machine = fsm_in(source)
+    with pytest.raises(RequeueError):
+        machine.trigger(EVENTS[event])
+    assert machine.state == source
+
+
+def test_failed_condition_keeps_state_and_runs_no_callback(use_callback):
+    calls = []
+    use_callback(calls.append, conditions=(lambda _ctx: False,))
+    machine = fsm_in("shutdown")
+    assert not machine.trigger(Operation.START_NODE)
+    assert (machine.state, calls) == ("shutdown", [])
 
 
 @pytest.mark.requirement("CLAIM-75", "CLAIM-76", "STATE-54")
-def test_state_changes_only_after_action_has_run():
-    fsm, seen = NodeFSM(MachineState.SHUTDOWN), []
-    fsm.trigger(LifecycleEvent.START_NODE, lambda: seen.append(fsm.state))
-    assert seen == [MachineState.SHUTDOWN]
+def test_state_changes_only_after_callbacks_have_run(use_callback):
+    machine, seen = fsm_in("shutdown"), []
+    use_callback(lambda _ctx: seen.append(machine.state))
+    machine.trigger(Operation.START_NODE)
+    assert (seen, machine.state) == (["shutdown"], "startingup")
 
 
 @pytest.mark.requirement("CLAIM-76", "STATE-52")
-def test_there_are_no_automatic_transitions():
-    assert set(_MACHINE.events) == {event.value for event in LifecycleEvent}
+def test_there_are_no_automatic_transitions_or_state_callbacks():
+    assert set(fsm.MACHINE.events) == set(EVENTS)
+    assert [state.name for state in fsm.MACHINE.states.values() if state.on_enter or state.on_exit] == []
