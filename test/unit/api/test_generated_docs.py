@@ -11,6 +11,7 @@ from homelab_api.crd import DEFINITIONS, field_descriptions
 from homelab_api.fivespot import v1alpha1
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
 from homelab_autoscaler.schedule.table import SCHEDULE_RULES as SCHEDULE_LAW
 from homelab_autoscaler.settings import Settings
@@ -26,7 +27,7 @@ def generator():
     return module
 
 
-@pytest.mark.requirement("CHANGE-5", "CHANGE-9")
+@pytest.mark.requirement("CHANGE-5", "CHANGE-9", "CHANGE-16")
 def test_committed_docs_are_up_to_date(generator):
     assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
 
@@ -39,6 +40,12 @@ def test_generator_check_detects_stale_page(generator, tmp_path, monkeypatch):
     (tmp_path / "input-law.md").write_text("by hand\n")
     monkeypatch.setattr("sys.argv", ["generate_docs.py", "--check"])
     assert generator.main() == 1
+
+
+def test_state_diagram_follows_running_machine(generator, monkeypatch):
+    assert "shutdown --> startingup: StartNode" in generator.state_machine_page()
+    monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(row for row in fsm.TRANSITIONS if row.source != fsm.SHUTDOWN))
+    assert "shutdown --> startingup" not in generator.state_machine_page()
 
 
 def test_docs_do_not_require_standalone_kustomize():
