@@ -285,7 +285,7 @@ def protected_node(cluster, kind):
 
 
 def flapping(cluster, kind):
-    restart_with(cluster, flapping_limit=1)
+    restart_with(cluster, flapping_limit=1, off_settle=60)
     prepare(cluster, kind)()
     cluster.until("the claim is gone", lambda: not cluster.claims(), step=5)
     cluster.delete_claim(cluster.ready())
@@ -350,6 +350,7 @@ def test_scenario_passes_with_all_guards(kind, guard):
     run_scenario(SCENARIOS[guard], kind)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "guard"), LIST_ENTRIES)
 def test_scenario_fails_without_its_guard(kind, guard, monkeypatch):
     scenario, name = SCENARIOS[guard], GUARD_LISTS[kind]

@@ -217,6 +217,7 @@ def test_scenario_passes_with_complete_table(row):
     run_scenario(SCENARIOS[row_id(row)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
 def test_scenario_fails_without_its_transition(row, monkeypatch):
     monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(other for other in fsm.TRANSITIONS if other is not row))
