@@ -422,12 +422,10 @@ class SlotSnapshot:
         job = job or max(jobs, key=lambda entry: entry.metadata.creation_timestamp or self.now, default=None)
         if job is None or not job.finished:
             return job
-        if lock is not None and lock.kind != LockKind.SCALE_DOWN:
-            return None
         if record.in_progress:
             return job if record.job_name == job.name else None
         # The record was removed while the Job ran, so only the lock shows that the shutdown is still open.
-        return job if lock is not None and record.ended_at is None else None
+        return job if lock is not None and lock.kind == LockKind.SCALE_DOWN and record.ended_at is None else None
 
     @cached_property
     def unrecorded_startup_job(self) -> Job | None:

@@ -39,7 +39,10 @@ def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime
     if not job.finished:
         return _wait_for_job(deps, snapshot, job)
     lock = read_lock(snapshot.slot)
-    is_ours = was_unsuspended_by_operator(job) if lock is None else deps.locks.can_take(lock)
+    if lock is None:
+        is_ours = was_unsuspended_by_operator(job)
+    else:
+        is_ours = lock.kind == LockKind.SCALE_DOWN and deps.locks.can_take(lock)
     return check_finished_job(deps, snapshot, job) if is_ours else None
 
 

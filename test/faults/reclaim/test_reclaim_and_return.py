@@ -565,7 +565,7 @@ def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeyp
     cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
     for command in (cli_reclaim, cli_return):
-        monkeypatch.setattr(command, "connect_to_cluster", lambda *_: nullcontext((cluster.client, "lab", None)))
+        monkeypatch.setattr(command, "connected", lambda *_: nullcontext((cluster.client, "lab", None)))
     cli_reclaim.reclaim("m", reason="a game")
     with pytest.raises(CommandError, match=r"with its owner already \(a game\)"):
         cli_reclaim.reclaim("m")

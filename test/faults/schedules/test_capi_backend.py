@@ -235,7 +235,7 @@ def test_removing_kill_if_commands_outside_window_removes_agent_immediately(site
 
 @pytest.mark.requirement("RECLAIM-44")
 def test_explain_shows_reclaim_reason_and_return_command(site, monkeypatch, capsys):
-    monkeypatch.setattr(cli_explain, "connect_to_cluster", lambda *_: nullcontext((site.client, "lab", site.clock)))
+    monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((site.client, "lab", site.clock)))
 
     def explained():
         cli_explain.explain("sm/web")

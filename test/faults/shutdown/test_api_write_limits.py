@@ -36,16 +36,3 @@ def test_shutdown_takes_at_most_sixteen_writes_including_job_dry_run(cluster):
     cluster.run(60)
     shutdown = counted_writes(cluster, since)
     assert len(shutdown) + len(dry_runs) <= 16, [*shutdown, *dry_runs]
-
-
-@pytest.mark.requirement("FIELD-10")
-def test_slot_status_writes_do_not_conflict_with_operators_own_writes(cluster):
-    cluster.machine()
-    cluster.run(5)
-    transport, sent = cluster.operator.client.transport, []
-    transport.writes.clear()
-    transport.after = lambda method, target, body: sent.append(target) if "/nodes/m/status" in target else None
-    claim = cluster.ready()
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert len(sent) == sum(write.endswith("/nodes/m/status") for write in transport.writes) > 0

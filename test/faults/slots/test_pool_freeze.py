@@ -330,9 +330,7 @@ def test_freeze_and_thaw_commands_freeze_and_unfreeze_pools(cluster, monkeypatch
         return [line for line in output.out.splitlines() if line.startswith("pool")], output.err
 
     for command in (cli_freeze, cli_thaw):
-        monkeypatch.setattr(
-            command, "connect_to_cluster", lambda *_: nullcontext((cluster.client, "lab", cluster.clock))
-        )
+        monkeypatch.setattr(command, "connected", lambda *_: nullcontext((cluster.client, "lab", cluster.clock)))
     cluster.group("other")
     cluster.machine(boot_seconds=100)
     claim = cluster.claim()
