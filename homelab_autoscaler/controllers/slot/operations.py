@@ -136,7 +136,7 @@ def _handle_blocked(
     deps: ControllerDependencies, ctx: TransitionContext, operation: Operation, blocked: Blocked
 ) -> StepResult:
     """Carry out the block's effect and report it."""
-    snapshot, claim, node = ctx.snapshot, ctx.claim, ctx.snapshot.node
+    snapshot, node = ctx.snapshot, ctx.snapshot.node
     result = StepResult(blocked.until, blocked.conditions)
     if blocked.condition_type == SlotCondition.LOCKED:
         return result | _report_deferred(deps, snapshot, blocked.message)
@@ -153,15 +153,20 @@ def _handle_blocked(
         result |= _adopt(deps, snapshot)
     elif blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
         deps.manual_power_on.reclaim_for_owner(snapshot.slot, "the machine came on by itself")
+    _report_block(deps, ctx, blocked)
+    return result
 
+
+def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> None:
+    """Publish the block's warning and update the claim. The slot's condition is written with its status."""
+    claim = ctx.claim
     if blocked.warning:
         needs_human = blocked.condition_type == SlotCondition.NEEDS_HUMAN
         deps.recorder.event(claim if claim and needs_human else ctx.slot, "Warning", blocked.warning, blocked.message)
     if claim is not None and blocked.condition_type in _ALSO_ON_CLAIM:
         deps.claim_status.set_conditions(claim, *blocked.conditions)
     if claim is not None and blocked.extends_deadline:
-        deps.claim_status.extend_deadline(claim, snapshot.slot, deps.settings)
-    return result
+        deps.claim_status.extend_deadline(claim, ctx.slot, deps.settings)
 
 
 def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> bool:
