@@ -247,10 +247,13 @@ faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="-
 	nice $(BIN)/python -m harness.faults.campaign $(ARGS) || failed=1; \
 	exit $$failed
 
+BENCH ?= cli kopf reclaim fleet
+
 .PHONY: bench
-bench: $(TEST_ENV) ## Run the benchmarks of docs/numbers.md
-	@for script in test/bench/*.py; do echo "== $$script"; \
-		PYTHONPATH=test/support nice $(BIN)/python $$script || exit 1; done
+bench: $(TEST_ENV) $(if $(filter kopf,$(BENCH)),real-server) ## Measure the bars of docs/numbers.md (BENCH=fleet ARGS=100; needs micromamba)
+	@failed=0; for name in $(BENCH); do \
+		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
+	done; exit $$failed
 
 .PHONY: conformance
 conformance: $(TEST_ENV) ## Run an external API server test suite against the sandbox (CONFORMANCE=directory)

@@ -1,16 +1,11 @@
-"""Benchmark the operator at 10, 100 and 1,000 slots: startup, idle cost, latency, writes and provider calls.
+"""Measure the operator's startup latency, provider calls, idle cost and memory.
 
-Run: python test/bench/bench_fleet.py [--all-on] [slots ...]. By default half of the machines are on, or one in twenty
-above 2,000 slots. With --all-on, all machines are adopted at once and none is booted.
-
-The embedded control plane and the operator run as processes and are measured from outside. Heartbeats and timeouts run
-in real time, but machines boot faster than real ones. The results exclude the network and disk latency of a real
-cluster. Targets are printed, not asserted.
+Run: python test/bench/bench_fleet.py [slots ...]. The default sizes are 100, 1,000 and 10,000 slots. Each size reports
+the bars that apply to it. docs/numbers.md describes the method.
 """
 
 from __future__ import annotations
 
-import statistics
 import sys
 import tempfile
 import time
@@ -19,20 +14,22 @@ from pathlib import Path
 
 import grpc
 from observed.cluster import ObservedCluster, build_slot, is_counted_write, is_operator_write, until, write_time
-from observed.table import Target, p95, print_table
+from observed.table import percentile, report
 
-from homelab_api import names
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 
-SIZES = (10, 100, 1000)
-STARTS = 5
+SIZES = (100, 1000, 10_000)
+UNSUSPEND_BARS_MS = {100: 250, 10_000: 1000}
+MEMORY_BARS_MIB = {100: 130, 1000: 200, 10_000: 600}
+RATIO_BAR = 1.5
+"""The largest ratio that still counts as "independent" or "linear", to allow for noise."""
 BOOTS = 20
 LARGE = 2000
-"""Above this size, start the operator once, poll less often and power on only one machine in twenty.
+"""Above this size, poll less often and power on only one machine in twenty.
 
 More simulated kubelets would saturate the control plane's CPU.
 """
@@ -42,84 +39,83 @@ BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2, "
 SERVICE = f"/{pb.DESCRIPTOR.services_by_name['CloudProvider'].full_name}/"
 GRPC_SERVICE = "homelab-autoscaler-grpc"
 FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={GRPC_SERVICE}", "--metrics-address=")
-READS = ("NodeGroups", "NodeGroupForNode", "NodeGroupTargetSize", "NodeGroupNodes", "NodeGroupTemplateNodeInfo")
 
 
-TARGETS = {
-    "start": Target("process start until leading with synced caches, median", 2.0, "s"),
-    "memory": Target("peak memory (bars: 130/200/600 MiB at 100/1,000/10,000 slots)", None, "MiB"),
-    "idle_cpu": Target("CPU while idle, heartbeats arriving", 1.0, "%"),
-    "wakes": Target("wake-ups a second while idle, of the whole process", None, ""),
-    "idle_writes": Target("writes while idle, without Leases", 0, ""),
-    "release": Target("IncreaseSize answered -> startup Job unsuspended, p95", 150.0, "ms"),
-    "ready": Target("node usable, Job over -> claim ready, p95", 200.0, "ms"),
-    "boot_writes": Target("writes per boot: claim created -> ready, mean", 14, ""),
-    "shutdown_writes": Target("writes per shutdown: DeleteNodes -> claim gone, mean", 16, ""),
-    "reads": Target("provider, calls answered from memory, median", None, "ms"),
-    "reads_p95": Target("provider, calls answered from memory, p95", 5.0, "ms"),
-    "refresh": Target("provider, Refresh (it reads the API server), median", None, "ms"),
-}
-
-
-def main() -> int:
-    """Measure each size, then print one table."""
-    all_on = "--all-on" in sys.argv
-    sizes = [int(text) for text in sys.argv[1:] if text.isdigit()] or SIZES
+def main() -> None:
+    """Measure each size and report the bars."""
     results = {}
-    for size in sizes:
+    for size in [int(text) for text in sys.argv[1:]] or SIZES:
         with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-            results[size] = FleetBenchmark(size, Path(name), children, all_on=all_on).measure()
-            print(f"measured {size} slots", file=sys.stderr)
-    print_table(TARGETS, [f"{size:,} slots" for size in sizes], [results[size] for size in sizes])
-    return 0
+            results[size] = FleetBenchmark(size, Path(name), children).measure()
+        report_size(size, results[size])
+    if {100, 1000} <= results.keys():
+        ratio = results[1000]["call"] / results[100]["call"]
+        report("provider call, p95 with 20 groups / p95 with 2 groups", ratio, RATIO_BAR)
+    if set(SIZES) <= results.keys():
+        small, medium, large = (results[size]["memory"] for size in SIZES)
+        line = medium + max(0, medium - small) / (1000 - 100) * (10_000 - 1000)
+        report("memory at 10,000 slots / linear extrapolation from 100 and 1,000", large / line, RATIO_BAR)
+
+
+def report_size(size: int, found: dict[str, float]) -> None:
+    """Report the bars that apply to one fleet size."""
+    slots = f"{size:,} slots"
+    if size in UNSUSPEND_BARS_MS:
+        report(f"claim created until Job unsuspended, {slots}, p95", found["unsuspend"], UNSUSPEND_BARS_MS[size], "ms")
+    report(f"node usable until claim ready, {slots}, p95", found["ready"], 200, "ms")
+    if size == 1000:
+        report(f"provider call, slowest cached method, {slots}, p95", found["call"], 5, "ms")
+        report(f"provider call, Refresh, {slots}, p95", found["refresh"], 5, "ms")
+    if size == 100:
+        report(f"idle API writes except the Lease, {slots}", found["idle_writes"], 0)
+        report(f"idle CPU, share of one core, {slots}", found["idle_cpu"], 0.5, "%")
+    if size in MEMORY_BARS_MIB:
+        report(f"peak memory, {slots}", found["memory"], MEMORY_BARS_MIB[size], "MiB")
 
 
 @dataclass
 class StartupTimings:
-    """Wall-clock times and write count of one slot's startup."""
+    """The Unix times of the steps of one slot's startup."""
 
-    answered: float
-    released: float = 0.0
-    usable: float = 0.0
-    ready: float = 0.0
-    writes: int = 0
+    created: float
+    unsuspended: float
+    usable: float
+    ready: float
 
 
 class FleetBenchmark(ObservedCluster):
     """Measures one operator that manages a fleet of machines."""
 
-    def __init__(self, size: int, directory: Path, children: ChildProcesses, *, all_on: bool = False) -> None:
+    def __init__(self, size: int, directory: Path, children: ChildProcesses) -> None:
         super().__init__(directory, children)
         self.size = size
-        self.all_on = all_on
-        self.starts = 1 if all_on or size > LARGE else STARTS
-        self.every = 1 if all_on else 2 if size <= LARGE else 20
-        self.groups = min(20, max(1, size // 10))
+        self.every = 2 if size <= LARGE else 20
+        # Groups have 50 slots at both 100 and 1,000 slots, so that only the number of other groups differs.
+        self.groups = min(20, max(1, size // 50))
+
+    def start(self) -> None:
+        """Start the control plane and the operator, and wait until the running machines are adopted."""
+        self._create_fleet()
+        self.start_manager(*FLAGS)
+        until(self._settled, max(600, self.size), every=0.5 if self.size <= LARGE else 5.0)
+        self.until_quiet()
 
     def measure(self) -> dict[str, float]:
-        """Return the measurements, keyed like `TARGETS`."""
-        self._create_fleet()
-        found = {"start": statistics.median([self.start_manager(*FLAGS) for _ in range(self.starts)])}
-        until(self._settled, max(600, self.size), every=0.02 if self.size <= LARGE else 5.0)
-        idle = self._idle()
-        found |= {"idle_cpu": idle[0], "idle_writes": idle[1], "wakes": idle[2]}
-        if self.all_on:
-            return found | {"memory": self.status("VmHWM") / 1024}
-        caller = grpc.secure_channel(f"127.0.0.1:{self.ports['grpc']}", self._credentials())
-        calls = self._calls(caller)
-        booted = self._boot(caller)
-        waits = [slot.ready - max(slot.usable, slot.released) for slot in booted.values()]
-        found |= {
-            "release": p95([slot.released - slot.answered for slot in booted.values()]) * 1000,
-            "ready": p95(waits) * 1000,
-            "boot_writes": statistics.mean(slot.writes for slot in booted.values()),
-            "shutdown_writes": self._shut_down(caller, list(booted)),
-            "reads": statistics.median(calls["reads"]) * 1000,
-            "reads_p95": p95(calls["reads"]) * 1000,
-            "refresh": statistics.median(calls["refresh"]) * 1000,
+        """Return the measurements, in the units that `report_size` prints."""
+        self.start()
+        idle_cpu, idle_writes = self._idle()
+        with grpc.secure_channel(f"127.0.0.1:{self.ports['grpc']}", self._credentials()) as caller:
+            calls = {method: percentile(seconds, 95) * 1000 for method, seconds in self._calls(caller).items()}
+            startups = self._boot(caller)
+        return {
+            "unsuspend": percentile([times.unsuspended - times.created for times in startups], 95) * 1000,
+            "ready": percentile([times.ready - times.usable for times in startups], 95) * 1000,
+            "refresh": calls.pop("Refresh"),
+            "call": max(calls.values()),
+            "idle_cpu": idle_cpu,
+            "idle_writes": idle_writes,
             "memory": self.status("VmHWM") / 1024,
         }
-        return found
 
     def _create_fleet(self) -> None:
         """Start the control plane and create the groups and slots."""
@@ -146,20 +142,16 @@ class FleetBenchmark(ObservedCluster):
         on = len(range(0, self.size, self.every))
         return sorted(phases) == sorted(["ready"] * on + ["off"] * (self.size - on))
 
-    def _idle(self) -> tuple[float, int, float]:
-        """Return the CPU percentage, write count and wake-ups per second while idle."""
-        self.until_quiet()
-        revision, cpu, before, begun = self.revision(), self.cpu_seconds(), self.sleeps(), time.monotonic()
+    def _idle(self) -> tuple[float, int]:
+        """Return the CPU percentage and the number of writes while idle."""
+        revision, cpu, started = self.revision(), self.cpu_seconds(), time.monotonic()
         time.sleep(IDLE_SECONDS)
-        seconds = time.monotonic() - begun
-        share, after = (self.cpu_seconds() - cpu) / seconds, self.sleeps()
-        rates = {thread: (count - before.get(thread, 0)) / seconds for thread, count in after.items()}
-        writes = len([write for write in self.writes(revision) if is_counted_write(write)])
-        return share * 100, writes, sum(rates.values())
+        share = (self.cpu_seconds() - cpu) / (time.monotonic() - started)
+        return share * 100, sum(is_counted_write(write) for write in self.writes(revision))
 
     def _calls(self, caller: grpc.Channel) -> dict[str, list[float]]:
-        """Return the duration of each provider call in seconds."""
-        seconds: dict[str, list[float]] = {"reads": [], "refresh": []}
+        """Return the durations of provider calls in seconds, by method."""
+        seconds: dict[str, list[float]] = {}
         for turn in range(PROVIDER_ROUNDS):
             id_ = group(turn % self.groups)
             node = pb.ExternalGrpcNode(name=slot(turn * 2 % self.size), providerID="x")
@@ -170,74 +162,47 @@ class FleetBenchmark(ObservedCluster):
                 "NodeGroupTemplateNodeInfo": pb.NodeGroupTemplateNodeInfoRequest(id=id_),
                 "NodeGroups": pb.NodeGroupsRequest(),
             }
-            for method in READS:
-                seconds["reads"].append(timed(caller, method, requests[method]))
             if turn % 10 == 0:
-                seconds["refresh"].append(timed(caller, "Refresh", pb.RefreshRequest()))
+                requests["Refresh"] = pb.RefreshRequest()
+            for method, request in requests.items():
+                seconds.setdefault(method, []).append(timed(caller, method, request))
         return seconds
 
-    def _boot(self, caller: grpc.Channel) -> dict[str, StartupTimings]:
-        """Scale up one machine at a time and return the timings by slot name."""
-        booted = {}
+    def _boot(self, caller: grpc.Channel) -> list[StartupTimings]:
+        """Scale up one machine at a time and return the timings."""
+        startups = []
         for turn in range(min(BOOTS, self.size // 2)):
-            revision, known = self.revision(), self._claimed()
+            revision = self.revision()
             timed(
                 caller,
                 "NodeGroupIncreaseSize",
                 pb.NodeGroupIncreaseSizeRequest(id=self._group_with_capacity(turn), delta=1),
             )
-            answered = time.time()
-            (name,) = self._claimed() - known
-            until(lambda name=name: str(self.client.get(Node, name, pool.NAMESPACE).status.phase) == "ready")
-            booted[name] = self._collect_timings(name, StartupTimings(answered), revision)
-        return booted
+            # Find the slot in the write log. Listing all claims would load the API server during the measurement.
+            created = next(write for write in self.writes(revision, "nodeclaims") if write["verb"] == "create")
+            name = self.client.get(NodeClaim, created["name"], pool.NAMESPACE).slot_name
+            until(lambda name=name: str(self.client.get(Node, name, pool.NAMESPACE).status.phase) == "ready", every=0.2)
+            startups.append(self._collect_timings(name, write_time(created), revision))
+        return startups
 
     def _group_with_capacity(self, turn: int) -> str:
         """Return a group that has a powered-off machine. Some groups may have none."""
         off = [number_ for number_ in range(self.size) if number_ % self.every]
         return group(off[turn] % self.groups)
 
-    def _collect_timings(self, name: str, found: StartupTimings, revision: int) -> StartupTimings:
+    def _collect_timings(self, name: str, created: float, revision: int) -> StartupTimings:
+        times = {}
         for write in self.writes(revision):
-            if (
-                write["resource"] == "nodes"
-                and not write["group"]
-                and write["name"] == name
-                and not is_operator_write(write)
-            ):
-                found.usable = write_time(write)
-            if not is_counted_write(write) or not write["name"].startswith(name):
+            if not write["name"].startswith(name):
                 continue
-            if write["resource"] != "nodeclaims" or write["verb"] != "create":
-                found.writes += 1
-            if write["resource"] == "jobs" and "spec.suspend" in write["fields"]:
-                found.released = write_time(write)
-            if write["resource"] == "nodeclaims" and "status.readyAt" in write["fields"]:
-                found.ready = write_time(write)
-                break
-        return found
-
-    def _shut_down(self, caller: grpc.Channel, slots: list[str]) -> float:
-        """Scale the slots down and return the mean number of writes per shutdown."""
-        revision = self.revision()
-        for name in slots:
-            id_ = self.client.get(Node, name, pool.NAMESPACE).metadata.labels[names.LABEL_GROUP]
-            node = pb.ExternalGrpcNode(name=name, providerID="x")
-            timed(caller, "NodeGroupDeleteNodes", pb.NodeGroupDeleteNodesRequest(id=id_, nodes=[node]))
-
-        until(lambda: not self._claimed() & set(slots), 600)
-        counted = 0
-        for name in slots:
-            deleting = False
-            for write in self.writes(revision):
-                if not is_counted_write(write) or not write["name"].startswith(name):
-                    continue
-                counted += deleting
-                deleting = deleting or (write["resource"] == "nodeclaims" and write["verb"] == "delete")
-        return counted / len(slots)
-
-    def _claimed(self) -> set[str]:
-        return {claim.slot_name for claim in self.client.list(NodeClaim, pool.NAMESPACE).items}
+            if not is_operator_write(write):
+                if write["resource"] == "nodes" and not write["group"]:
+                    times["usable"] = write_time(write)
+            elif write["resource"] == "jobs" and "spec.suspend" in write["fields"]:
+                times["unsuspended"] = write_time(write)
+            elif write["resource"] == "nodeclaims" and "status.readyAt" in write["fields"]:
+                return StartupTimings(created=created, ready=write_time(write), **times)
+        sys.exit(f"the write log does not show that the claim of slot {name} became ready")
 
     def _credentials(self) -> grpc.ChannelCredentials:
         secret = self.client.get(Secret, f"{GRPC_SERVICE}-client", pool.NAMESPACE)
@@ -266,4 +231,4 @@ def group(number_: int) -> str:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

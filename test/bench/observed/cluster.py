@@ -1,6 +1,6 @@
 """Runs a simulated cluster and the operator as separate processes.
 
-Measurements come from /proc, the Lease, the operator's metrics and the API server's write log.
+Measurements come from /proc and the API server's write log.
 """
 
 from __future__ import annotations
@@ -80,22 +80,19 @@ class ObservedCluster:
             self.client.create_json(CustomResourceDefinition, body, None)
         until(lambda: all(crd.established for crd in self.client.list(CustomResourceDefinition).items))
 
-    def start_manager(self, *flags: str) -> float:
-        """Start or restart the operator. Return the seconds until it is the leader and its caches are synced."""
-        self.children.stop_named("manager")
-        before = self._lease().spec.acquire_time if self._lease() else None
+    def start_manager(self, *flags: str) -> None:
+        """Start the operator, and wait until it is the leader and its caches are synced."""
         self.ports = {name: free_port() for name in self.ports}
         ours = [f"--kubeconfig={self.directory / 'kubeconfig'}", "--namespace=default", "--log-level=warning"]
         ports = [f"--{name}-address=127.0.0.1:{port}" for name, port in self.ports.items()]
-        child = self.children.start("manager", ["manager", *ours, *ports, *flags])
+        self.children.start("manager", ["manager", *ours, *ports, *flags])
 
         def leads() -> bool:
             lease = self._lease()
-            return lease is not None and bool(lease.spec.holder_identity) and lease.spec.acquire_time != before
+            return lease is not None and bool(lease.spec.holder_identity)
 
         until(leads)
         until(self._synced)
-        return time.time() - child.started_at
 
     def _lease(self) -> Lease | None:
         try:
@@ -120,21 +117,6 @@ class ObservedCluster:
         fields = Path(f"/proc/{self.children.named('manager').pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def sleeps(self) -> dict[tuple[str, str], int]:
-        """Return the operator's voluntary context switches by (thread id, thread name)."""
-        found = {}
-        for task in Path(f"/proc/{self.children.named('manager').pid}/task").iterdir():
-            lines = dict(line.split(":", 1) for line in (task / "status").read_text().splitlines())
-            found[task.name, lines["Name"].strip()] = int(lines["voluntary_ctxt_switches"])
-        return found
-
-    def passes(self, controller: str) -> int:
-        """Return a controller's reconcile count from the metrics."""
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.ports['metrics']}/metrics", timeout=30) as answer:
-            lines = answer.read().decode().splitlines()
-        counted = f'controller_runtime_reconcile_total{{controller="{controller}"'
-        return int(sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(counted)))
-
     def revision(self) -> int:
         """Return the API server's latest resourceVersion."""
         return int(self.client.list(Group, pool.NAMESPACE).resource_version)
@@ -147,14 +129,15 @@ class ObservedCluster:
         return found
 
     def until_quiet(self) -> None:
-        """Wait until the manager has written nothing for five seconds."""
+        """Wait until the operator has written nothing for five seconds.
 
-        def quiet() -> bool:
+        Return after five minutes in any case, so that continuous writes are reported as a missed bar.
+        """
+        for _ in range(60):
             revision = self.revision()
             time.sleep(5)
-            return not any(is_counted_write(write) for write in self.writes(revision))
-
-        until(quiet, 300)
+            if not any(is_counted_write(write) for write in self.writes(revision)):
+                return
 
 
 def is_operator_write(write: JsonObject) -> bool:
@@ -163,9 +146,8 @@ def is_operator_write(write: JsonObject) -> bool:
 
 
 def is_counted_write(write: JsonObject) -> bool:
-    """Return whether the operator made the write, excluding Leases, events and Group status."""
-    report = write["resource"] == "groups" and write["subresource"]
-    return is_operator_write(write) and write["resource"] not in {"leases", "events"} and not report
+    """Return whether the operator made the write, excluding Leases."""
+    return is_operator_write(write) and write["resource"] != "leases"
 
 
 def write_time(write: JsonObject) -> float:

@@ -1,18 +1,15 @@
 """Compare this project's runtime with kopf on the same task.
 
-Four clients create 2,000 objects, and the operator patches the status of each once. The benchmark reports CPU time per
-object, total time, latency per object as seen by a watcher, and peak memory. Each operator runs in its own process
-against a new API server. This runtime uses 1, 4 and 16 workers. kopf has no worker pool and runs one task per object.
+Four clients create 2,000 objects, and the operator patches the status of each once. Each operator runs in its own
+process against a new kube-apiserver. This runtime uses four workers. kopf has no worker pool.
 
-Environment: BENCH_OBJECTS (2000), BENCH_WORKERS ("1,4,16"), KUBEBUILDER_ASSETS for a real kube-apiserver.
+Run: KUBEBUILDER_ASSETS=directory python test/bench/bench_kopf.py [objects]
 """
 
 import contextlib
-import json
 import os
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +18,7 @@ from pathlib import Path
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE / "operators"))
 
+from observed.table import report  # noqa: E402
 from widget import CRD, Widget  # noqa: E402
 
 from homelab_api.meta import KubeObject, ResourceInfo  # noqa: E402
@@ -32,8 +30,8 @@ from kube_sandbox.testing.backends import (  # noqa: E402
     real_control_plane,
 )
 
-OBJECTS = int(os.environ.get("BENCH_OBJECTS", "2000"))
-WORKERS = [int(text) for text in os.environ.get("BENCH_WORKERS", "1,4,16").split(",")]
+OBJECTS = int(sys.argv[1]) if sys.argv[1:] else 2000
+WORKERS = 4
 CREATORS = 4
 DEADLINE = 180.0
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -47,31 +45,11 @@ class Definition(KubeObject):
     )
 
 
-@contextlib.contextmanager
-def server():
-    """Start an API server in its own process and yield its kubeconfig path."""
-    if os.environ.get(ASSETS_ENV):
-        with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane:
-            yield str(plane.kubeconfig)
-        return
-    with tempfile.TemporaryDirectory() as folder:
-        kubeconfig = str(Path(folder) / "kubeconfig")
-        command = [sys.executable, "-m", "kube_sandbox.apiserver", "--kubeconfig", kubeconfig]
-        process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-        try:
-            assert process.stdout.readline().startswith("http")
-            yield kubeconfig
-        finally:
-            process.terminate()
-            process.wait(20)
-            process.stdout.close()
-
-
 class Watcher:
-    """Records when each Widget appears and when its status is set."""
+    """Records when the status of each Widget is set."""
 
     def __init__(self, config):
-        self.seen, self.done = {}, {}
+        self.done = {}
         self._transport = Transport(config, SystemClock())
         self._source = ApiListWatch(self._transport, SystemClock(), Widget.resource)
         self._version = self._source.list(resource_version="", limit=0, continue_token="").resource_version
@@ -99,10 +77,8 @@ class Watcher:
         now = time.perf_counter()
         metadata = event.object["metadata"]
         self._version = metadata["resourceVersion"]
-        if event.type in {"ADDED", "MODIFIED"}:
-            self.seen.setdefault(metadata["name"], now)
-            if (event.object.get("status") or {}).get("seen"):
-                self.done.setdefault(metadata["name"], now)
+        if (event.object.get("status") or {}).get("seen"):
+            self.done.setdefault(metadata["name"], now)
 
     def close(self):
         self._closed = True
@@ -115,12 +91,6 @@ def cpu_seconds(pid):
     """User and system time of a process so far."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / TICKS
-
-
-def peak_mib(pid):
-    """Highest resident memory of a process so far."""
-    status = Path(f"/proc/{pid}/status").read_text()
-    return int(next(line for line in status.splitlines() if line.startswith("VmHWM")).split()[1]) / 1024
 
 
 def wait_until(condition, what):
@@ -158,14 +128,15 @@ def prepare(client):
     wait_until(served, "the kind being served")
 
 
-def measure(script, workers):
-    """Benchmark one operator."""
-    with server() as kubeconfig:
+def measure(script):
+    """Return one operator's CPU seconds and elapsed seconds for all objects."""
+    with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane:
+        kubeconfig = str(plane.kubeconfig)
         config = load_config(kubeconfig)
         clients = [Client(config, SystemClock()) for _ in range(CREATORS)]
         prepare(clients[0])
-        command = [sys.executable, str(HERE / "operators" / script), kubeconfig, str(workers)]
-        operator = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        command = [sys.executable, str(HERE / "operators" / script), kubeconfig, str(WORKERS)]
+        operator = subprocess.Popen(command, stdout=subprocess.DEVNULL)
         watcher = Watcher(config)
         try:
             create(clients[0], ["warm-up"])
@@ -178,16 +149,7 @@ def measure(script, workers):
             wait_until(lambda: len(watcher.done) == OBJECTS + 1, f"{script} seeing all")
             ended = max(watcher.done.values())
             time.sleep(0.5)  # Include the CPU time for the watch events of the last writes.
-            latencies = sorted(watcher.done[name] - watcher.seen[name] for name in watcher.seen if name != "warm-up")
-            return {
-                "operator": script.removesuffix(".py"),
-                "workers": workers,
-                "cpu_ms_per_object": round((cpu_seconds(operator.pid) - before) / OBJECTS * 1000, 2),
-                "end_to_end_s": round(ended - started, 2),
-                "p50_ms": round(latencies[len(latencies) // 2] * 1000, 1),
-                "p99_ms": round(latencies[int(len(latencies) * 0.99)] * 1000, 1),
-                "peak_mib": round(peak_mib(operator.pid), 1),
-            }
+            return cpu_seconds(operator.pid) - before, ended - started
         finally:
             watcher.close()
             operator.terminate()
@@ -200,16 +162,17 @@ def measure(script, workers):
                 client.close()
 
 
-def main() -> int:
-    """Benchmark this runtime with each worker count, then kopf."""
-    cores = len(os.sched_getaffinity(0))
-    where = "kube-apiserver" if os.environ.get(ASSETS_ENV) else "embedded"
-    print(json.dumps({"bench": "comparison with kopf", "objects": OBJECTS, "server": where, "cores": cores}))
-    for workers in WORKERS:
-        print(json.dumps(measure("ours.py", workers)), flush=True)
-    print(json.dumps(measure("with_kopf.py", "unlimited")), flush=True)
-    return 0
+def main() -> None:
+    """Measure both operators and report the bars."""
+    if not os.environ.get(ASSETS_ENV):
+        sys.exit(f"{ASSETS_ENV} is not set, but this benchmark needs a real API server. Run: make bench BENCH=kopf")
+    cpu, elapsed = measure("ours.py")
+    kopf_cpu, kopf_elapsed = measure("with_kopf.py")
+    per_object = f"{cpu / OBJECTS * 1000:.2f} ms / {kopf_cpu / OBJECTS * 1000:.2f} ms"
+    report(f"CPU per object, runtime / kopf ({per_object})", cpu / kopf_cpu, 0.6)
+    title = f"end to end, runtime / kopf ({elapsed:.2f} s / {kopf_elapsed:.2f} s)"
+    report(title, elapsed / kopf_elapsed, 1, strict=True)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -1,0 +1,49 @@
+"""Measure the time from process start to exit for `--help`, `--version` and `status` with 10 machines.
+
+Run: python test/bench/bench_cli.py [runs]
+"""
+
+from __future__ import annotations
+
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from bench_fleet import FleetBenchmark
+from observed.table import report
+
+from homelab_simulation.demo import pool
+from homelab_simulation.demo.processes import ChildProcesses
+
+RUNS = 11
+MACHINES = 10
+
+
+def main() -> None:
+    """Measure each command and report its bar."""
+    runs = int(sys.argv[1]) if sys.argv[1:] else RUNS
+    for flag in ("--help", "--version"):
+        report(f"{flag}, median", median_seconds(runs, flag), 0.3, "s")
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
+        FleetBenchmark(MACHINES, Path(name), children).start()
+        seconds = median_seconds(runs, "status", f"--kubeconfig={name}/kubeconfig", f"--namespace={pool.NAMESPACE}")
+    report(f"status, {MACHINES} machines, median", seconds, 1, "s")
+
+
+def median_seconds(runs: int, *arguments: str) -> float:
+    """Return the median duration of a command."""
+    command = [Path(sys.executable).with_name("homelab-autoscaler"), *arguments]
+    durations = []
+    for _ in range(runs):
+        started = time.perf_counter()
+        # With a pipe, the end of the process is noticed at once. Without one, `timeout` makes `run` poll.
+        subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=60)
+        durations.append(time.perf_counter() - started)
+    return statistics.median(durations)
+
+
+if __name__ == "__main__":
+    main()
