@@ -16,9 +16,11 @@ from pathlib import Path
 from observed.cluster import ObservedCluster, until
 from observed.table import percentile, report
 
-from homelab_api.core import Pod, Secret
+from homelab_api import names
+from homelab_api.core import ConfigMap, Pod, Secret
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
+from homelab_autoscaler.cli.builtin_kinds import Namespace
 from homelab_autoscaler.cli.commands.reclaim import return_machine
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
 from homelab_simulation.demo import pool, workstation
@@ -72,7 +74,7 @@ class ReclaimBenchmark(ObservedCluster):
         flags = (
             f"--kubeconfig={self.directory / 'kubeconfig'}",
             f"--node-name={workstation.NAME}",
-            f"--namespace={pool.NAMESPACE}",
+            f"--namespace={names.AGENT_NAMESPACE}",
             f"--machine-id-path={self.directory / 'machine-id'}",
             "--match-pods",  # The benchmark itself may run in a pod.
         )
@@ -87,6 +89,7 @@ class ReclaimBenchmark(ObservedCluster):
 
     def _set_up_workstation(self) -> None:
         """Create a permanently scheduled workstation with a workload, and start the operator."""
+        self.client.create_json(Namespace, {"metadata": {"name": names.AGENT_NAMESPACE}}, None)
         self.client.create_json(Group, workstation.group(), pool.NAMESPACE)
         bmc = json.loads((self.directory / "sandbox.json").read_text())["bmc"]
         self.client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
@@ -98,6 +101,7 @@ class ReclaimBenchmark(ObservedCluster):
     def _measure_reclaim(self) -> float:
         """Reclaim and return the machine. Return the seconds from the program's start to the last measured step."""
         until(self._is_running_workload, every=0.2)
+        until(lambda: bool(self.client.list(ConfigMap, names.AGENT_NAMESPACE).items))
         self._start_agent()
         revision = self.revision()
         game = self.children.run("game", ("sh", str(self._game)))
