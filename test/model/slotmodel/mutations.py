@@ -194,7 +194,7 @@ def _ignore_competing_claims(patch):
 
 
 def _allow_concurrent_operations(patch):
-    _override_input(other_job_unfinished=False)(patch)
+    _override_input(other_job_unfinished=False, unrecorded_operation=None)(patch)
     _remove_power_step(operations.cancel_unwanted_startup)(patch)
 
 
