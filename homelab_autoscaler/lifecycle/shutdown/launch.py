@@ -310,7 +310,10 @@ class Shutdown:
             self.abort(
                 snapshot, snapshot.identity.wrong_machine
             )  # The drain began while the Node was still this slot's machine.
-        message = f"{snapshot.identity.wrong_machine}: nothing is drained or switched off by the name of this node. {WRONG_MACHINE_HINT}"
+        message = (
+            f"{snapshot.identity.wrong_machine}: nothing is drained or switched off by the name of this node. "
+            f"{WRONG_MACHINE_HINT}"
+        )
         if snapshot.owning_claim is not None:
             self._claims.set_conditions(
                 snapshot.owning_claim,
@@ -353,8 +356,8 @@ class Shutdown:
     def _report_namespace_terminating(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> ShutdownResult:
         """Report that no Job can be created, so a person must power the machine off or abandon it."""
         message = (
-            f"namespace {snapshot.slot.namespace} is being deleted, so no Job can switch machine {snapshot.slot.name} off: "
-            f"do it by hand, or annotate slot and claim with {names.ANNOTATION_ABANDON} and their uid"
+            f"namespace {snapshot.slot.namespace} is being deleted, so no Job can switch machine {snapshot.slot.name} "
+            f"off: do it by hand, or annotate slot and claim with {names.ANNOTATION_ABANDON} and their uid"
         )
         needs_human = ClaimCondition.NEEDS_HUMAN
         slot = latest_slot(self._locks, snapshot)

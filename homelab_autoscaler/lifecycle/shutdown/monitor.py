@@ -147,7 +147,10 @@ class ShutdownMonitor:
             return deadline
         self._jobs.delete(job)
         error_message = self._pods.last_problem(job)
-        message = f"Job {job.name} did not finish within {format_duration(timeout)}{f': {error_message}' if error_message else ''}"
+        message = (
+            f"Job {job.name} did not finish within "
+            f"{format_duration(timeout)}{f': {error_message}' if error_message else ''}"
+        )
         self._record_result(
             snapshot,
             job,

@@ -203,7 +203,10 @@ class Startup:
         self._unlaunched.discard(snapshot.key)
         self._lock_slot(snapshot, claim)
         fresh_claim = self._add_finalizer(claim)
-        message = f"{_power_requested_message(inherited.job.name, snapshot.slot.name)}, for claim {inherited.claim.name}, which this one superseded"
+        message = (
+            f"{_power_requested_message(inherited.job.name, snapshot.slot.name)}, for claim {inherited.claim.name}, "
+            "which this one superseded"
+        )
         committed_condition = new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)
         node_name = snapshot.slot.spec.kubernetes_node_name
         if fresh_claim.phase is ClaimPhase.PENDING:
