@@ -38,7 +38,7 @@ def event_message(cluster, claim, reason):
 
 @pytest.fixture
 def claim_and_recorder(cluster):
-    """A pending claim and a `ClaimRecorder`, with the operator stopped."""
+    """A pending claim and a `ClaimStatusWriter`, with the operator stopped."""
     cluster.machine()
     cluster.run(1)
     cluster.kill()

@@ -82,7 +82,7 @@ def crash_at_write(cluster, number, done):
 
 
 @pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("part", ["taken", "released machines"])
+@pytest.mark.parametrize("part", ["taken", "returned"])
 @pytest.mark.matrix
 def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, part):
     cluster.machine(slot={"killIfCommands": ["steam"]})

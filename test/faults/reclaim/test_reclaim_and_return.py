@@ -76,7 +76,7 @@ def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     assert not cluster.increase()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=10)
+    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.run(300)  # The machine stays on because its owner may still be using it.
     assert cluster.power() == "up"
     claim = cluster.claim()
@@ -139,7 +139,7 @@ def test_return_is_counted_despite_operator_crash(workstation):
         cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills=True
     )
     cluster.schedule(schedule={"enabled": True})
-    cluster.until("released machines", lambda: injection.triggered, within=60)
+    cluster.until("returned", lambda: injection.triggered, within=60)
     cluster.restart()
     cluster.until("back", lambda: get_reclaim(cluster) is None, within=60)
     cluster.run(60)
@@ -311,7 +311,7 @@ def test_machine_can_be_reclaimed_and_returned_in_every_phase(workstation, reach
     assert not cluster.increase()
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.group(nodeReadinessTaints=[])
-    cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=10)
+    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.taint()
     claim = cluster.claim()
     cluster.until("serves again", lambda: cluster.phase(claim) == "ready", within=900)
@@ -376,7 +376,7 @@ def test_return_during_ejection_makes_machine_available_again(workstation):
     request_reclaim(cluster)
     cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=60)
+    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=60)
     assert not has_reclaim_request(cluster)
     claim = cluster.claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
@@ -404,7 +404,7 @@ def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
         assert 0 < len(found.spec.reason) <= 1024
         assert not [key for key in cluster.node().metadata.annotations if "reclaim-re" in key]
         cluster.client.delete(NodeReclaim, "m", "lab")
-        cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=10)
+        cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     assert cluster.commands() == ["on"]
 
 
@@ -550,7 +550,7 @@ def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     assert not is_agent_enabled()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=10)
+    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.run(5)
     assert is_agent_enabled()
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": []}}))
@@ -572,7 +572,7 @@ def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeyp
     cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
     cli_return.return_machine("m", keep_disabled=keep_disabled)
     assert ('schedule "hours" is followed again' in capsys.readouterr().out) is not keep_disabled
-    cluster.until("released machines", lambda: get_reclaim(cluster) is None, within=10)
+    cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.run(120)
     assert cluster.sm().spec.schedule.enabled is not keep_disabled
     assert any(str(claim.phase) == "ready" for claim in cluster.claims()) is not keep_disabled

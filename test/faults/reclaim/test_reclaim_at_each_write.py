@@ -104,7 +104,7 @@ def verify_reclaim_and_return(cluster, injector):
     before = cluster.commands()
     on = cluster.power() != "off"
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("released machines", lambda: is_off_and_idle(cluster), within=4 * TTL)
+    cluster.until("returned", lambda: is_off_and_idle(cluster), within=4 * TTL)
     assert set(cluster.commands()[len(before) :]) <= {"off"}
     assert not on or cluster.commands()[len(before) :] or cluster.node() is None
 

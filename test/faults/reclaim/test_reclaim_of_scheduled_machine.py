@@ -103,7 +103,7 @@ def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.advance_to("09:20")
     cluster.schedule(schedule={"enabled": True})
-    cluster.until("released machines", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
+    cluster.until("returned", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
     cluster.run(1)
     assert cluster.sm().status.phase == "Inactive"
     cluster.advance_to("10:10")

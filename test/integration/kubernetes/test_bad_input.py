@@ -26,7 +26,8 @@ def no_server_errors(caplog):
     """Fail the test if the server logs an unexpected error."""
     with caplog.at_level(logging.ERROR):
         yield
-    assert [record.getMessage() for record in caplog.records if "unexpected error" in record.getMessage()] == []
+    messages = [record.getMessage() for record in caplog.get_records("call")]
+    assert [message for message in messages if "unexpected error" in message.lower()] == []
 
 
 def is_well_formed(answer):

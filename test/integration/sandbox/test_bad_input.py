@@ -20,7 +20,8 @@ def no_server_errors(caplog):
     """Fail the test if the server logs an unexpected error."""
     with caplog.at_level(logging.ERROR):
         yield
-    assert [record.getMessage() for record in caplog.records if "unexpected error" in record.getMessage()] == []
+    messages = [record.getMessage() for record in caplog.get_records("call")]
+    assert [message for message in messages if "unexpected error" in message.lower()] == []
 
 
 def test_expired_continue_token_returns_410_with_new_token(server, wire, api, no_server_errors):

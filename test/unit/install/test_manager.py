@@ -35,7 +35,7 @@ ROOT = Path(__file__).parents[3]
 CONFIG = ROOT / "config"
 CRD_RESOURCES = {definition.model.resource.group_resource for definition in DEFINITIONS}
 LISTED_BY_NAME = {("leases", (ORIGINAL_LEASE,))}
-"""Resources that the manager lists only with `fieldSelector=metadata.name=...`. See `OriginalController`."""
+"""Resources that the manager lists only with `fieldSelector=metadata.name=...`. See `FiveSpotDetector`."""
 
 
 class RecordingClient:
