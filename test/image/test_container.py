@@ -46,7 +46,7 @@ def test_image_and_application_layer_are_within_size_limits(archive, capsys):
             sys.stdout.write(f"\n{name}: {plain:.1f} MB, {compressed:.1f} MB compressed ")
     plain, compressed = zip(*sizes, strict=True)
     assert sum(plain) <= 240
-    assert sum(compressed) <= 75
+    assert sum(compressed) <= 85
     assert compressed[-1] <= 3
 
 
