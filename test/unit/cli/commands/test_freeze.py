@@ -43,7 +43,7 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
         if "wanted" in line
     ]
     assert line.endswith("; frozen until 2026-03-04T09:39:15Z: router")
-    snapshot = make.snapshot(make.claim(phase="pending"), group=frozen, at=10)
+    snapshot = make.snapshot(make.claim(phase="pending", attempt=1), group=frozen, at=10)
     lines = render_lines(explanation_table(snapshot, settings))
     assert "frozen pool pool is frozen until 2026-03-04T09:39:15Z: router" in lines
     assert "fires now nothing: StartNode waits for the end of the freeze" in lines
