@@ -99,9 +99,13 @@ class JobMonitorReconciler:
         return Result(requeue_after=min(self._poll_interval, max(MIN_RETRY_DELAY, seconds)))
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> JobMonitorReconciler:
-    """Register the Job monitor controller with the manager. Return it, so that slots can be handed to it."""
-    reconciler = JobMonitorReconciler(partial(monitor_operation, deps), deps.clock, deps.settings.monitor_poll)
+def new_reconciler(deps: ControllerDependencies) -> JobMonitorReconciler:
+    """Return the Job monitor. The slot controller needs it, to hand slots to it."""
+    return JobMonitorReconciler(partial(monitor_operation, deps), deps.clock, deps.settings.monitor_poll)
+
+
+def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitorReconciler) -> None:
+    """Register the Job monitor controller with the manager."""
     mappers, namespace, tracked = deps.mappers, deps.options.namespace, reconciler.only_tracked
     controller = (
         ControllerBuilder(manager, "operation")
@@ -114,4 +118,3 @@ def setup(manager: Manager, deps: ControllerDependencies) -> JobMonitorReconcile
         .complete(deps.with_denial_reporting(reconciler, "operation", slot_denial_key))
     )
     reconciler.attach(controller.enqueue)
-    return reconciler

@@ -190,7 +190,7 @@ def mass_failure(inputs: GuardInput) -> Blocked | None:
 def return_grace(inputs: GuardInput) -> Blocked | None:
     """Keep a machine on for a while after its owner returned it. They may still be sitting at it."""
     until = inputs.snapshot.return_grace_until
-    return Blocked.from_condition(conditions.return_grace(until), until, Effect.CANCEL) if until else None
+    return Blocked.from_condition(conditions.return_grace(until), until) if until else None
 
 
 def never_booted(inputs: GuardInput) -> Blocked | None:

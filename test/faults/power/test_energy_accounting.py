@@ -119,7 +119,7 @@ def _lose_reply():
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",
-    [{"kills": True, "before": True}, {"kills": True}, {"does": _lose_reply}],
+    [{"kills": True, "before": True}, {"kills": True}, {"action": _lose_reply}],
     ids=["before", "after", "lost reply"],
 )
 def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster, fault):

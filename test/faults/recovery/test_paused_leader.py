@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import signal
 import subprocess
 import sys
@@ -88,6 +89,7 @@ def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, s
     held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
     claim = machine_harness.pool.claim(machine_harness.machine)
     held.wait()
+    os.waitpid(stopped.pid, os.WUNTRACED)  # On a busy machine, threads run on for a moment after the signal is sent.
     held.release()
     before = lease_transitions(machine_harness)
     start_manager_process(machine_harness.proxy())
