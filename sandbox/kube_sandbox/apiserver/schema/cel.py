@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import pickle
 import re
-import sys
 from dataclasses import dataclass
 from datetime import datetime
 from functools import lru_cache
-from types import ModuleType
 from typing import TYPE_CHECKING, Any
+
+import cel
+from cel import stdlib
 
 from kube_sandbox.apimachinery.status import Cause, go_value
 from kube_sandbox.apiserver.schema.cel_libraries import FUNCTIONS
@@ -22,12 +23,6 @@ from kube_sandbox.apiserver.schema.shape import UNSET, Shape
 
 if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
-
-# The library imports its CLI and a terminal toolkit, which cost 0.25 seconds and 12 MB. Stub the CLI out.
-if "cel" not in sys.modules:
-    sys.modules.setdefault("cel.cli", ModuleType("cel.cli"))
-import cel
-from cel import stdlib
 
 _ESCAPES = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__slash__"}
 _RESERVED = frozenset(
