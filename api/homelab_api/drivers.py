@@ -151,7 +151,7 @@ class Ipmi(GracefulShutdownSettings):
             "self in [3, 17]", "only the cipher suites 17 and 3 keep the password secret: leave it out, or name one"
         ),
     ] = None
-    """Cipher suite. By default 17 is tried, then 3."""
+    """Deprecated and ignored. The driver offers cipher suite 17, and then suite 3 if the BMC rejects 17."""
     secret_name: DnsSubdomain
     """Secret with `username` and `password`."""
 

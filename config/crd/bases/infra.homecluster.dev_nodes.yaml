@@ -103,7 +103,8 @@ spec:
                         maximum: 65535
                         default: 623
                       cipher:
-                        description: Cipher suite. By default 17 is tried, then 3.
+                        description: Deprecated and ignored. The driver offers cipher suite 17, and then suite 3
+                          if the BMC rejects 17.
                         type: integer
                         format: int64
                         x-kubernetes-validations:

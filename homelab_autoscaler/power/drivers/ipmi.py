@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
-from pyghmi.ipmi.private.session import Session
+from pyghmi.ipmi.command import Command
 
 from homelab_api.drivers import Ipmi
 from homelab_autoscaler.power.driver import (
@@ -32,19 +32,8 @@ _OFF, _ON, _SOFT = 0, 1, 5
 _BUSY_CODES: Final = frozenset({0xC0, 0xC3, 0xCE})
 _UNSUPPORTED_CODES: Final = frozenset({0xC1, 0xCC})
 _INSUFFICIENT_PRIVILEGE: Final = 0xD4
-_SHA1: Final = 1
-"""pyghmi's number for the hash algorithm of cipher suite 3."""
 _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
-
-
-class _CipherSuite3Session(Session):  # type: ignore[misc]  # the library has no types
-    """A session with cipher suite 3, for BMCs that stop responding when suite 17 is offered.
-
-    pyghmi has no option for the cipher suite, and it resets `attemptedhash` to suite 17 on every login attempt.
-    """
-
-    attemptedhash = property(lambda _self: _SHA1, lambda _self, _value: None)
 
 
 class IpmiDriver(Driver):
@@ -57,7 +46,7 @@ class IpmiDriver(Driver):
         self._settings = settings
         # Given str instead of bytes, pyghmi never forgets a session and returns it again after it has ended.
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
-        self._session: Any = None  # pyghmi has no type hints.
+        self._client: Any = None  # pyghmi has no type hints.
 
     def read(self) -> PowerState:
         """Return the chassis power state."""
@@ -78,22 +67,20 @@ class IpmiDriver(Driver):
 
     def close(self) -> None:
         """Log out, because a BMC supports only a few sessions."""
-        if self._session is not None:
-            self._session.logout()
+        if self._client is not None:
+            self._client.ipmi_session.logout()
 
-    def _ensure_session(self) -> Any:
-        if self._session is None or self._session.broken:
-            session_class = _CipherSuite3Session if self._settings.cipher == 3 else Session
+    def _ensure_client(self) -> Any:
+        """Log in if necessary. pyghmi offers cipher suite 17, and then suite 3 if the BMC rejects 17."""
+        if self._client is None:
             user, password = self._login
             try:
-                self._session = session_class(
-                    self._settings.address, user, password, self._settings.port, keepalive=False
-                )
+                self._client = Command(self._settings.address, user, password, self._settings.port)
             except (PyghmiException, OSError) as error:
                 # pyghmi reports a timeout as an error with the argument None.
                 detail = "" if error.args == (None,) else str(error)
                 raise self._session_error(detail) from None
-        return self._session
+        return self._client
 
     def _session_error(self, detail: str) -> PowerError:
         bmc = f"the BMC at {self._settings.address}"
@@ -101,15 +88,18 @@ class IpmiDriver(Driver):
             return BusyError(f"{bmc} has no session left")
         if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
             return CredentialsError(f"{bmc} refuses the login ({detail}): check the Secret and the user's IPMI rights")
-        return ConnectError(
+        message = (
             f"{bmc} does not answer on UDP port {self._settings.port} ({detail or 'timeout'}): check address and "
             "whether IPMI over LAN is switched on"
         )
+        if self._settings.cipher == 3 and not detail:
+            message += ". `cipher: 3` is ignored: if the BMC hangs on suite 17, run `ipmitool -C 3` in a pod spec"
+        return ConnectError(message)
 
     def _send(self, command: int, data: list[int]) -> dict[str, Any]:
-        session = self._ensure_session()
+        client = self._ensure_client()
         try:
-            response = cast("dict[str, Any]", session.raw_command(netfn=_NETFN_CHASSIS, command=command, data=data))
+            response = cast("dict[str, Any]", client.raw_command(netfn=_NETFN_CHASSIS, command=command, data=data))
         except (PyghmiException, OSError) as error:
             response = {"error": str(error), "code": 0xFFFF}
         code, detail = int(response.get("code", 0)), response.get("error")
@@ -122,7 +112,7 @@ class IpmiDriver(Driver):
         if code == _INSUFFICIENT_PRIVILEGE:
             raise CredentialsError(f"the BMC's user may not switch ({detail}): give it the role Operator")
         if code > 0xFF:
-            self._session = None
+            self._client = None
             error_class = UnconfirmedError if command == _CONTROL else ConnectError
             raise error_class(f"the BMC at {self._settings.address} answers no more ({detail})")
         raise CommandRejectedError(f"the BMC refuses ({detail or hex(code)})")

@@ -19,6 +19,7 @@ from pysnmp.proto.api import v2c
 from homelab_autoscaler.power.driver import ExitCode, PowerError
 from homelab_autoscaler.power.drivers import driver_class, snmp
 from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.runtime.testing import eventually
 
 SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
 
@@ -355,7 +356,7 @@ def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, reject
 
 
 def ipmi_bmc(requests, code=0, power=0, login=0):
-    """A BMC with cipher suite 3 (IPMI 2.0, section 13) that answers each chassis command with `code` and `power`."""
+    """A BMC with only cipher suite 3 (IPMI 2.0, section 13). It answers chassis commands with `code` and `power`."""
     session, zeros = {}, bytes(16)  # The BMC's random number, GUID and IV are all zero.
 
     def sign(key, data):
@@ -363,6 +364,8 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
 
     def answer(message):
         function, command = message[1] >> 2, message[5]
+        if (function, command) == (6, 0x3C):
+            requests.append("Close Session")
         data = {0x38: [0, 1, 0x80, 4, 2, 0, 0, 0, 0], 0x3B: [0, 4], 0x3C: [0]}.get(command, [code, power, 0, 0])
         if function != 6:
             requests.append((function, command, *message[6:-1]))
@@ -375,8 +378,9 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
         kind, body = packet[5], packet[16 : 16 + packet[14]]
         if kind == 0x10:  # Open Session
             session["id"] = body[4:8]
-            requests.append({1: "HMAC-SHA1"}.get(body[12]))
-            data = bytes([body[0], login, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
+            requests.append({1: "HMAC-SHA1", 3: "HMAC-SHA256"}[body[12]])
+            status = login if body[12] == 1 else 0x11  # No cipher suite matches.
+            data = bytes([body[0], status, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
         elif kind == 0x12:  # RAKP 1
             random, user = body[8:24], body[24:25] + body[27:]
             session.update(random=random, key=sign(PASSWORD.encode(), random + zeros + user))
@@ -412,8 +416,16 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
 def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, power, methods, expected, requests):
     received = []
     with ipmi_bmc(received, code, power) as port:
-        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, methods), expected)
-    assert list(dict.fromkeys(received)) == ["HMAC-SHA1", *requests]  # The client may repeat a request.
+        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port}, methods), expected)
+        eventually(lambda: "Close Session" in received)  # pyghmi does not wait for the response.
+    # The client may repeat a request.
+    assert list(dict.fromkeys(received)) == ["HMAC-SHA256", "HMAC-SHA1", *requests, "Close Session"]
+
+
+@pytest.mark.parametrize("cipher", [3, 17])
+def test_ipmi_ignores_the_deprecated_cipher_field(run, cipher):
+    with ipmi_bmc([]) as port:
+        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": cipher}, "read"), ["off"])
 
 
 @pytest.mark.parametrize(
@@ -422,7 +434,7 @@ def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, 
 )
 def test_ipmi_login_failure_becomes_a_specific_error(run, status, expected):
     with ipmi_bmc([], login=status) as port:
-        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": 3}, "read"), expected)
+        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port}, "read"), expected)
 
 
 def test_mqtts_reads_the_ca_from_the_named_secret(run, closed_port):

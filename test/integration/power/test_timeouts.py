@@ -1,16 +1,13 @@
 """A Job finishes even if its device accepts connections or packets and never responds."""
 
-import asyncio
 import socket
 
-import asyncssh
 import pytest
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
-from pyghmi.ipmi.private import session
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
@@ -40,10 +37,12 @@ def udp_port():
         assert listener.recv(1, socket.MSG_DONTWAIT), "the driver sent no packet"
 
 
-def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, monkeypatch, udp_port):
-    monkeypatch.setattr(session, "initialtimeout", SHORT_TIMEOUT)
-    monkeypatch.setattr(session.Session, "maxtimeout", property(lambda _: 1, lambda *_: None), raising=False)
-    assert runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port) is ExitCode.CONNECTION, runner.messages
+@pytest.mark.slow  # pyghmi has no option for its timeouts.
+@pytest.mark.parametrize("cipher", [None, 3])
+def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port, cipher):
+    code = runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port, cipher=cipher)
+    assert code is ExitCode.CONNECTION, runner.messages
+    assert ("`cipher: 3` is ignored" in runner.messages[-1]) is (cipher == 3)
 
 
 @pytest.mark.parametrize("login", ["secrets", "user"], ids=["v2c", "v3"])
@@ -68,12 +67,8 @@ def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tm
 
 @pytest.mark.parametrize("more", [{}, {"otherHost": True, "command": "off"}], ids=["itself", "other-host"])
 def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, monkeypatch, more):
-    def never(connection, _packet):
-        return connection.create_server_channel(), asyncio.Event().wait()
-
-    monkeypatch.setattr(asyncssh.SSHServerConnection, "_process_session_open", never)
     monkeypatch.setattr(ssh, "_COMMAND_TIMEOUT", SHORT_TIMEOUT)
-    with SshMachine(tmp_path) as machine:
+    with SshMachine(tmp_path, hangs_after_login=True) as machine:
         assert runner.switch(machine, Action.OFF, **more) is ExitCode.UNCONFIRMED, runner.messages
     assert "whether it took the command" in runner.messages[-1]
 

@@ -12,6 +12,13 @@ from devices.unresponsive import UnresponsivePort
 from kube_sandbox.net import free_port
 
 
+class _HangingServer(asyncssh.SSHServer):
+    """Accepts the login and never responds to a request for a session."""
+
+    def session_requested(self):
+        return asyncio.Event().wait()
+
+
 class SshMachine(Device):
     """A machine that runs an SSH server and stops responding when it is off."""
 
@@ -19,8 +26,9 @@ class SshMachine(Device):
     off_only = True
     is_the_machine = True
 
-    def __init__(self, folder):
+    def __init__(self, folder, *, hangs_after_login=False):
         super().__init__(folder)
+        self._handler = {"server_factory": _HangingServer} if hangs_after_login else {"process_factory": self._run}
         self._host_key = asyncssh.generate_private_key("ssh-ed25519")
         user, stranger = (asyncssh.generate_private_key("ssh-ed25519") for _ in range(2))
         self._allowed = user.export_public_key().decode()
@@ -73,7 +81,7 @@ class SshMachine(Device):
         options = asyncssh.SSHServerConnectionOptions(
             server_host_keys=[self._host_key, asyncssh.generate_private_key("ecdsa-sha2-nistp256")],
             authorized_client_keys=asyncssh.import_authorized_keys(self._allowed),
-            process_factory=self._run,
+            **self._handler,
         )
         self._server = socket.create_server(("127.0.0.1", self.port))
         self._loop.add_reader(self._server, self._accept, options)

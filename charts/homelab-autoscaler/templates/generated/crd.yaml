@@ -1294,7 +1294,7 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a host: write a name in lower case or an IP address, without scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                         cipher:
-                          description: 'Cipher suite. By default 17 is tried, then 3.'
+                          description: 'Deprecated and ignored. The driver offers cipher suite 17, and then suite 3 if the BMC rejects 17.'
                           format: int64
                           type: integer
                           x-kubernetes-validations:
