@@ -92,6 +92,8 @@ endif
 lint: $(PROJECT_ENV) $(addprefix $(INSTALLED)-,runtime test lint) ## Check formatting, lint rules, types and import layers
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
+	@# The rule against importing private names is in preview. Preview mode would also change the other rules.
+	@$(BIN)/ruff check --preview --select PLC2701 .
 	@$(BIN)/mypy
 	@$(BIN)/mypy examples/*/*.py
 	@$(BIN)/lint-imports

@@ -6,17 +6,16 @@ The output depends on the version of grpcio-tools, which the lock file pins.
 from __future__ import annotations
 
 import argparse
+import subprocess
 import sys
 import tempfile
-from importlib import resources
 from pathlib import Path
-
-from grpc_tools import protoc
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "proto"
 PACKAGE = "homelab_api/externalgrpc"
 OUTPUT = ROOT / "api" / PACKAGE
+PROTOC_TIMEOUT = 60
 PACKAGE_DOC = '"""Generated from proto/ by hack/generate_proto.py. Do not edit the generated files."""\n'
 
 
@@ -36,11 +35,11 @@ def generate(target: Path) -> dict[str, str]:
         names.append(f"{PACKAGE}/{source.name}")
     out = target / "out"
     out.mkdir()
-    well_known = resources.files("grpc_tools") / "_proto"
-    arguments = ["protoc", f"-I{target / 'sources'}", f"-I{well_known}"]
-    code = protoc.main([*arguments, f"--python_out={out}", f"--pyi_out={out}", *names])
+    # Run as a module, grpc_tools adds the well-known types to the include path.
+    protoc = [sys.executable, "-m", "grpc_tools.protoc", f"-I{target / 'sources'}"]
+    code = subprocess.call([*protoc, f"--python_out={out}", f"--pyi_out={out}", *names], timeout=PROTOC_TIMEOUT)
     services = [name for name in names if "service " in (target / "sources" / name).read_text()]
-    code = code or protoc.main([*arguments, f"--grpc_python_out={out}", *services])
+    code = code or subprocess.call([*protoc, f"--grpc_python_out={out}", *services], timeout=PROTOC_TIMEOUT)
     if code:
         raise SystemExit(code)
     files = {path.name: path.read_text() for path in sorted((out / PACKAGE).iterdir())}

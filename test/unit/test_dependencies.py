@@ -5,6 +5,7 @@ import re
 import sys
 import tomllib
 from importlib.metadata import packages_distributions
+from itertools import chain
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ KNOWN_PACKAGES = {
     "kube_sandbox": "kube-sandbox",
     "google": "protobuf",
     "grpc": "grpcio",
+    "lightkube": "lightkube",  # lightkube-models installs into the same package.
     "_typeshed": None,
 }
 
@@ -52,3 +54,19 @@ def test_declared_dependencies_match_imports(folder, distribution_of):
 
     assert imported - required - optional == set(), f"add these to {folder}/pyproject.toml"
     assert required - imported == set(), f"remove these from {folder}/pyproject.toml"
+
+
+@pytest.mark.parametrize("folder", ["examples", "hack", "test"])
+def test_development_code_imports_only_declared_packages(folder, distribution_of):
+    declared = set()
+    for path in (ROOT / "pyproject.toml", *ROOT.glob("*/pyproject.toml")):
+        config = tomllib.loads(path.read_text())
+        project = config["project"]
+        groups = project.get("optional-dependencies", {}) | config.get("dependency-groups", {})
+        entries = chain([project["name"]], project["dependencies"], *groups.values())
+        declared |= {normalize(entry) for entry in entries if isinstance(entry, str)}
+    # Local modules belong to no distribution, and a package that is not installed already fails on import.
+    packages = set(imported_packages(ROOT / folder)) & distribution_of.keys()
+    imported = {distribution_of[package] for package in packages - sys.stdlib_module_names} - {None}
+
+    assert imported - declared == set(), "add these to a dependency group in pyproject.toml"

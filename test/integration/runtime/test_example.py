@@ -17,7 +17,7 @@ EXAMPLE = Path(__file__).parents[3] / "examples" / "mirror"
 def import_example():
     spec = importlib.util.spec_from_file_location("mirror_example", EXAMPLE / "mirror.py")
     # pydantic resolves type annotations through sys.modules.
-    module = sys.modules["mirror_example"] = importlib.util.module_from_spec(spec)
+    module = sys.modules["mirror_example"] = importlib.util.module_from_spec(spec)  # noqa: TID251
     spec.loader.exec_module(module)
     return module
 

@@ -129,7 +129,8 @@ def _memoize_pure_functions(patch):
     patch.setattr(job_identity, "identify_job", _memoize_by_identity(job_identity.identify_job))
     for function in (read_lock, reported_identity, recorded_identity):
         known = _memoize_by_identity(function)
-        for module in list(sys.modules.values()):  # Patch every module that imported the function by name.
+        # Patch every module that imported the function by name.
+        for module in list(sys.modules.values()):  # noqa: TID251
             if vars(module).get(function.__name__) is function and module.__name__.startswith("homelab_autoscaler."):
                 patch.setattr(module, function.__name__, known)
     patch.setattr(snapshot_readers, "SlotSnapshot", _SnapshotCache(SlotSnapshot))
@@ -202,7 +203,7 @@ class SystemUnderTest:
 
     def __init__(self, patch):
         """Set up the controllers. `patch` is a pytest monkeypatch."""
-        for name, module in list(sys.modules.items()):
+        for name, module in list(sys.modules.items()):  # noqa: TID251 - patches only this project
             if name.startswith("homelab_autoscaler.") and hasattr(module, "log"):
                 patch.setattr(module, "log", _NullLogger())
         _memoize_pure_functions(patch)

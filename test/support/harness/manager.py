@@ -113,9 +113,9 @@ class InProcessManager:
         Leases and Events do not count. Controllers must also have synced, because a new leader on a busy machine may
         take longer than `seconds` to start its first reconcile.
         """
-        controllers = self.manager._controllers.values()
+        controllers = self.manager._controllers.values()  # noqa: SLF001 - this project's runtime
         synced = all(
-            controller._registrations and all(r.has_synced() for r in controller._registrations)
+            controller._registrations and all(r.has_synced() for r in controller._registrations)  # noqa: SLF001
             for controller in controllers
         )
         busy = not synced or any(len(controller.queue) or controller.queue.processing() for controller in controllers)

@@ -11,10 +11,13 @@ import asyncio
 import io
 import queue
 import threading
+from functools import partial
 from typing import TYPE_CHECKING, Any
+from unittest.mock import Mock
 from urllib.parse import urlsplit
 
 import requests
+from aiohttp import StreamReader
 from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
@@ -172,9 +175,16 @@ class DriverRun:
 
     async def _request(self, method: str, path: str, headers: Any, body: bytes) -> tuple[int, bytes]:
         app = self._bmc()
-        request = make_mocked_request(method, path, headers, app=app)
-        request._read_bytes = body
-        response = await app._handle(request)
+        payload = StreamReader(Mock(), limit=2**16, loop=asyncio.get_running_loop())
+        payload.feed_data(body)
+        payload.feed_eof()
+        request = make_mocked_request(method, path, headers, app=app, payload=payload)
+        match = await app.router.resolve(request)
+        request.match_info.update(match)
+        handler = match.handler
+        for middleware in reversed(app.middlewares):
+            handler = partial(middleware, handler=handler)
+        response = await handler(request)
         return response.status, response.body or b""
 
     def _set_exit(self, code: int, text: str) -> None:

@@ -274,8 +274,8 @@ DAY = timedelta(days=1)
 def served_certificate(port, authority, name="localhost"):
     """Connect with verification against `authority` and return the server's PEM certificate."""
     context = ssl.create_default_context(cadata=authority.decode())
+    context.check_hostname = False
     connection = HTTPSConnection("127.0.0.1", port, timeout=5, context=context)
-    connection._context.check_hostname = False
     try:
         connection.connect()
         return ssl.DER_cert_to_PEM_cert(connection.sock.getpeercert(binary_form=True)).strip()
